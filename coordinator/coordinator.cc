@@ -80,6 +80,7 @@ void Coordinator::dispatch(const Event& event) {
       },
       [&](const AncestorLoaded& loaded) {
         if (auto* swarm = swarms_->find(loaded.read->swarm)) swarm->ancestors.on_loaded(loaded);
+        rounds_->on_ancestor_loaded();
       },
       [&](const JobDone& done) { router_->on_job_done(done.job); },
       [&](const Tick&) { tick(); },

@@ -43,5 +43,7 @@ inline constexpr std::size_t kJobsPerWrite = 16;
 
 // Client rows that the coordinator remembers, see coordinator/state/writers.h.
 inline constexpr std::size_t kClientRows = 100'000;
+// The ancestors that one commit of a round reads from the log.
+inline constexpr std::size_t kRoundAncestors = 1'024;
 
 }  // namespace waggle::limits

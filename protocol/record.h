@@ -129,4 +129,11 @@ struct Change {
 // Empty if there is no such entry.
 [[nodiscard]] std::string metadata_text(const Metadata& metadata, const char* name);
 
+// True if a round has made an offer of this agent the record's value.
+[[nodiscard]] inline bool is_won_by(const Record& record, const AgentId& agent) {
+  const auto winner = record.metadata.find(kOfferedBy);
+  return winner != record.metadata.end() && winner->second == agent.value() &&
+         record.writer.agent.value() == kCoordinatorName && record.writer.seq;
+}
+
 }  // namespace waggle

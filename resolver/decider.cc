@@ -2,14 +2,15 @@
 
 #include <algorithm>
 #include <memory>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "resolver/concurrent.h"
 #include "resolver/join/vector_clock.h"
-#include "resolver/merge_by_timestamp.h"
 #include "resolver/three_way.h"
+#include "resolver/turns.h"
 
 namespace waggle::deciding {
 namespace {
@@ -20,6 +21,29 @@ std::uint64_t votes_of(const RoundQuestion& q, const AgentId& agent) {
 
 Stamp stamp_of(const RoundInput& input) {
   return {input.offer.stamp(), input.agent};
+}
+
+std::string undecided_text(Strategy strategy) {
+  const bool uses_bases = strategy == Strategy::kMerge || strategy == Strategy::kVector;
+  return fmt::format(
+      "strategy '{}' could not choose a value; {}set `otherwise` or another `strategy` in the "
+      "key's policy",
+      to_text(strategy), uses_bases ? "read the key and offer again, or " : "");
+}
+
+// By timestamp. Reports of the current value come first, so that they undo no change.
+std::vector<std::size_t> turn_order(const RoundQuestion& q) {
+  const Register* const current = register_in(q.present);
+  std::vector<std::tuple<bool, Hlc, std::size_t>> offers;
+  for (std::size_t i = 0; i < q.answers.size(); ++i)
+    if (const RoundInput& input = q.answers[i]; input.kind == AnswerKind::kOffer)
+      offers.emplace_back(!input.is_report || current == nullptr || input.offer.value != *current,
+                          input.offer.stamp(), i);
+  std::ranges::sort(offers);
+  std::vector<std::size_t> order;
+  order.reserve(offers.size());
+  for (const auto& offer : offers) order.push_back(std::get<2>(offer));
+  return order;
 }
 
 }  // namespace
@@ -116,32 +140,6 @@ RoundDecision Decider::decide() {
   return keep();
 }
 
-std::vector<std::size_t> Decider::unmergeable() const {
-  constexpr std::size_t kGroupsMax = 32;  // bounds the work; beyond it, no offer is merged
-  const auto fits = [this](std::size_t i, std::optional<Register> value) {
-    return add_offer(q_.policy->strategy, q_.answers[i], value);
-  };
-  std::vector<std::optional<Register>> groups;
-  std::map<std::size_t, std::size_t> group_of;
-  for (std::size_t i = 0; i < q_.answers.size() && groups.size() <= kGroupsMax; ++i) {
-    if (q_.answers[i].kind != AnswerKind::kOffer || !fits(i, register_of(q_.present))) continue;
-    for (std::size_t& group = group_of[i];; ++group) {
-      const bool is_new = group == groups.size();
-      if (is_new) groups.push_back(register_of(q_.present));
-      if (add_offer(q_.policy->strategy, q_.answers[i], groups[group]) || is_new) break;
-    }
-  }
-  std::vector<std::size_t> found;
-  for (std::size_t i = 0; i < q_.answers.size(); ++i) {
-    if (q_.answers[i].kind != AnswerKind::kOffer) continue;
-    bool merges = group_of.contains(i) && group_of[i] == 0 && groups.size() <= kGroupsMax;
-    for (std::size_t group = 1; merges && group < groups.size(); ++group)
-      merges = fits(i, groups[group]);
-    if (!merges) found.push_back(i);
-  }
-  return found;
-}
-
 std::optional<RoundDecision> Decider::ask(Strategy strategy) {
   if (strategy == Strategy::kKeep) return keep();
   if (strategy == Strategy::kQuorum) return quorum();
@@ -153,16 +151,8 @@ std::optional<RoundDecision> Decider::ask(Strategy strategy) {
     case Strategy::kVector:
       return by_version();
     case Strategy::kMerge:
-      if (merge_is_too_costly()) return reject_offers(q_, Reason::kTooLarge, kTooMuchWork);
-      if (std::optional<Register> value = add_offers(strategy))
-        return merges(*std::move(value), to_text(q_.policy->merging),
-                      q_.policy->merging.favor != MergeFavor::kNone);
-      return merge_overlaps(to_text(q_.policy->merging));
-    case Strategy::kCustom: {
-      const std::string rule = fmt::format("custom({})", q_.policy->merger);
-      std::optional<Register> value = merger() != nullptr ? add_offers(strategy) : std::nullopt;
-      return value ? merges(*std::move(value), rule, /*overlaps=*/false) : pass(rule);
-    }
+    case Strategy::kCustom:
+      return in_turn(strategy);
     case Strategy::kCrdt:
       return crdt();
     default:
@@ -178,6 +168,13 @@ std::optional<RoundDecision> Decider::pass(std::string_view rule) {
 bool Decider::missed_deletion() const {
   return std::ranges::any_of(
       q_.answers, [this](const RoundInput& input) { return misses_deletion(q_, input); });
+}
+
+bool Decider::has_outdated_offer() const {
+  return register_in(q_.present) != nullptr &&
+         std::ranges::any_of(q_.answers, [this](const RoundInput& input) {
+           return input.kind == AnswerKind::kOffer && input.offer.based_on < q_.present->version;
+         });
 }
 
 std::optional<RoundDecision> Decider::all_equal() const {
@@ -205,13 +202,7 @@ RoundDecision Decider::keep() const {
   if (no_quorum_) {
     decision.outcome = RoundOutcome::kNoQuorum;
   } else if (!passed_.empty() || register_in(q_.present) == nullptr) {
-    const Strategy strategy = q_.policy->strategy;
-    const bool uses_bases = strategy == Strategy::kMerge || strategy == Strategy::kVector;
-    decision = reject_offers(
-        q_, Reason::kNone,
-        fmt::format("strategy '{}' could not choose a value; {}set `otherwise` or another "
-                    "`strategy` in the key's policy",
-                    to_text(strategy), uses_bases ? "read the key and offer again, or " : ""));
+    decision = reject_offers(q_, Reason::kNone, undecided_text(q_.policy->strategy));
   }
   decision.rule = "keep";
   return decision;
@@ -255,16 +246,6 @@ RoundDecision Decider::makes(Register value, std::string rule) const {
   if (!decision.winner) decision.made = std::move(value);
   decision.commit = true;
   decision.outcome = RoundOutcome::kResolved;
-  return decision;
-}
-
-RoundDecision Decider::merges(Register value, std::string rule, bool overlaps) const {
-  std::vector<std::size_t> merged;
-  for (std::size_t i = 0; i < q_.answers.size(); ++i)
-    if (q_.answers[i].kind == AnswerKind::kOffer && has_changes_of(value, q_.answers[i], overlaps))
-      merged.push_back(i);
-  RoundDecision decision = makes(std::move(value), std::move(rule));
-  decision.merged = std::move(merged);
   return decision;
 }
 
@@ -363,7 +344,11 @@ std::optional<RoundDecision> Decider::by_version() {
     return input.kind == AnswerKind::kOffer && !input.offer.hints.clock.empty();
   };
   if (std::ranges::any_of(q_.answers, has_clock)) return by_clock();
-  if (missed_deletion()) return pass("vector");
+  // An application's own version numbers have no counterpart in puts.
+  const bool as_puts = q_.deletions_known && passed_.empty();
+  const bool falls_back = q_.policy->otherwise != Strategy::kKeep;
+  if (missed_deletion() || (as_puts && falls_back && has_outdated_offer()))
+    return as_puts ? in_turn(Strategy::kVector) : pass("vector");
   std::optional<std::size_t> winner;
   bool twice = false;
   for (std::size_t i = 0; i < q_.answers.size(); ++i) {
@@ -379,71 +364,67 @@ std::optional<RoundDecision> Decider::by_version() {
   }
   const bool stands = q_.present != nullptr && q_.present->live();
   const Revision version = stands ? q_.present->version : Revision{};
-  if (twice || q_.answers[*winner].offer.based_on < version) return pass("vector");
+  if (twice || q_.answers[*winner].offer.based_on < version)
+    return as_puts ? in_turn(Strategy::kVector) : pass("vector");
   return takes(*winner, "vector");
 }
 
-bool Decider::merge_is_too_costly() const {
+std::optional<RoundDecision> Decider::in_turn(Strategy strategy) {
+  // As a fallback, it has only the rest of the chain.
+  std::optional<Policy> rest;
+  if (!passed_.empty()) {
+    rest = *q_.policy;
+    rest->otherwise = std::exchange(rest->at_last, Strategy::kKeep);
+    if (strategy != q_.policy->otherwise) rest->otherwise = Strategy::kKeep;
+    rest->strategy = strategy;
+  }
+  const Policy& policy = rest ? *rest : *q_.policy;
   const std::optional<std::size_t> limit = work_limit(q_);
-  if (!limit || register_in(q_.present) == nullptr) return false;
-  Register value = *register_in(q_.present);
-  MergeRule rule = q_.policy->merging;
-  rule.favor = MergeFavor::kTheirs;  // a fallback may merge overlapping offers too
-  return std::ranges::any_of(q_.answers, [&](const RoundInput& input) {
-    if (input.kind != AnswerKind::kOffer || input.offer.value == value) return false;
-    const RecordPtr base = base_of(input);
-    if (const Register* const began = register_in(base.get()))
-      if (auto merged = merge_three_way(*began, value, input.offer.value, rule))
-        value = std::move(merged->value);
-    return value.bytes.size() > *limit;
-  });
-}
-
-std::optional<Register> Decider::add_offers(Strategy strategy) const {
-  std::optional<Register> value = register_of(q_.present);
-  for (const RoundInput& input : q_.answers)
-    if (input.kind == AnswerKind::kOffer && !add_offer(strategy, input, value)) return std::nullopt;
-  return value;
-}
-
-bool Decider::add_offer(Strategy strategy, const RoundInput& input,
-                        std::optional<Register>& value) const {
-  const Register& offered = input.offer.value;
-  if (strategy == Strategy::kMerge && misses_deletion(q_, input)) return false;
-  if (!value) {
-    value = offered;
-    return true;
+  Turns turns(q_.present, policy, q_.policies);
+  std::vector<std::pair<std::size_t, Turns::Result>> results;
+  for (const std::size_t i : turn_order(q_)) {
+    const RoundInput& input = q_.answers[i];
+    const bool has_base = q_.deletions_known || turns.record().live();
+    results.emplace_back(
+        i, turns.take(input.offer.value, stamp_of(input),
+                      has_base ? input.offer.based_on : Revision(), base_of(input).get()));
+    if (limit && policy.merges() && turns.record().live() &&
+        size_of(*turns.record().value) > *limit)
+      return reject_offers(q_, Reason::kTooLarge, kTooMuchWork);
   }
-  if (strategy == Strategy::kCustom) {
-    if (merger() == nullptr) return false;
-    Result<std::string> joined = join_by(*merger(), value->bytes, offered.bytes);
-    if (!joined) return false;
-    value->bytes = *std::move(joined);
-    return true;
+  // Where a quorum or the timestamps could not decide, the order of the offers must not.
+  if (rest && !turns.is_clean() && !rest->uses(Strategy::kLww) && !rest->uses(Strategy::kFww))
+    return pass(to_text(strategy));
+  // A person decides only once all have answered.
+  if (turns.has_parked() && answered(q_) < q_.roster) {
+    pass(to_text(strategy));
+    return parked();
   }
-  const RecordPtr base = base_of(input);
-  const Register* const began = register_in(base.get());
-  if (began == nullptr) return *value == offered;
-  const MergeRule& rule = q_.policy->merging;
-  std::optional<ThreeWay> merged = merge_three_way(*began, *value, offered, rule);
-  if (!merged || (!merged->conflicts.empty() && rule.favor == MergeFavor::kNone)) return false;
-  value = std::move(merged->value);
-  return true;
-}
 
-std::optional<RoundDecision> Decider::merge_overlaps(const std::string& name) {
-  if (q_.present == nullptr) return pass(name);
-  std::vector<RecordPtr> bases;
-  std::vector<StampedValue> offers;
-  for (const RoundInput& input : q_.answers)
-    if (input.kind == AnswerKind::kOffer)
-      offers.push_back({&input.offer.value, stamp_of(input),
-                        register_in(bases.emplace_back(base_of(input)).get())});
-  std::optional<TimestampMerge> merged = merge_by_timestamp(
-      *q_.policy, {register_in(q_.present), {q_.present->stamp(), q_.present->writer.agent}},
-      std::move(offers));
-  return merged ? merges(std::move(merged->value), to_text(merged->rule), /*overlaps=*/true)
-                : pass(name);
+  const Register* const value = register_in(&turns.record());
+  RoundDecision decision = value != nullptr ? makes(*value, {}) : RoundDecision();
+  decision.rule = turns.rule();
+  if (turns.record().merge_state) decision.merge_state = *turns.record().merge_state;
+  const bool overlaps = !turns.is_clean() || policy.merging.favor != MergeFavor::kNone;
+  for (const auto& [i, result] : results) {
+    const RoundInput& input = q_.answers[i];
+    decision.order.push_back(i);
+    if (result == Turns::Result::kParked) {
+      decision.disputed.push_back(i);
+    } else if (result != Turns::Result::kRefused) {
+      if (value && (result == Turns::Result::kIncluded || has_changes_of(*value, input, overlaps)))
+        decision.merged.push_back(i);
+    } else if (strategy != Strategy::kVector || !decision.winner ||
+               input.offer.based_on >= q_.answers[*decision.winner].offer.based_on) {
+      // Under `vector`, an offer with an older base than the winner's has merely lost.
+      decision.unused.push_back({input.agent, Reason::kNone, undecided_text(strategy)});
+    }
+  }
+  std::ranges::sort(decision.disputed);
+  std::ranges::sort(decision.merged);
+  decision.park = turns.has_parked();
+  if (decision.park) decision.outcome = RoundOutcome::kParked;
+  return decision;
 }
 
 RecordPtr Decider::base_of(const RoundInput& input) const {
@@ -454,10 +435,6 @@ RecordPtr Decider::record_at(Revision version) const {
   if (q_.present != nullptr && q_.present->version == version)
     return std::make_shared<const Record>(*q_.present);
   return q_.history ? q_.history(version) : nullptr;
-}
-
-const Merger* Decider::merger() const {
-  return q_.policies != nullptr ? q_.policies->merger(q_.policy->merger) : nullptr;
 }
 
 }  // namespace waggle::deciding

@@ -45,19 +45,12 @@ class Decider {
   explicit Decider(const RoundQuestion& question) : q_(question) {}
 
   [[nodiscard]] RoundDecision decide();
-  // True if the policy's first strategy could not decide.
-  [[nodiscard]] bool fell_back() const { return !passed_.empty(); }
-
-  // The offers that `merge` or `custom` cannot combine with the current value or with another
-  // offer. Offers that fit together form a group, so an offer is compared with groups, not pairs.
-  [[nodiscard]] std::vector<std::size_t> unmergeable() const;
 
  private:
-  // True if merging the offers would grow the value beyond work_limit().
-  [[nodiscard]] bool merge_is_too_costly() const;
   [[nodiscard]] std::optional<RoundDecision> ask(Strategy strategy);
   std::optional<RoundDecision> pass(std::string_view rule);
   [[nodiscard]] bool missed_deletion() const;
+  [[nodiscard]] bool has_outdated_offer() const;
   // Applies when there are several values, counting the current one, and all are equal.
   [[nodiscard]] std::optional<RoundDecision> all_equal() const;
   [[nodiscard]] RoundDecision keep() const;
@@ -65,8 +58,7 @@ class Decider {
   [[nodiscard]] RoundDecision parked() const;
   [[nodiscard]] RoundDecision takes(std::size_t winner, std::string rule) const;
   [[nodiscard]] RoundDecision makes(Register value, std::string rule) const;
-  // Like makes(), for a merge of all offers. With `overlaps`, it may have dropped some changes.
-  [[nodiscard]] RoundDecision merges(Register value, std::string rule, bool overlaps) const;
+  // With `overlaps`, the merge may have dropped some changes.
   [[nodiscard]] bool has_changes_of(const Register& value, const RoundInput& input,
                                     bool overlaps) const;
   [[nodiscard]] std::optional<RoundDecision> quorum();
@@ -74,14 +66,10 @@ class Decider {
   [[nodiscard]] std::optional<RoundDecision> by_stamp(bool greatest);
   [[nodiscard]] std::optional<RoundDecision> by_clock();
   [[nodiscard]] std::optional<RoundDecision> by_version();
-  // Changes the current value by one offer after the other. Empty if one of them does not fit.
-  [[nodiscard]] std::optional<Register> add_offers(Strategy strategy) const;
-  // One step of `merge` or `custom`. If it returns false, `value` is unchanged.
-  bool add_offer(Strategy strategy, const RoundInput& input, std::optional<Register>& value) const;
-  [[nodiscard]] std::optional<RoundDecision> merge_overlaps(const std::string& name);
+  // See resolver/turns.h.
+  [[nodiscard]] std::optional<RoundDecision> in_turn(Strategy strategy);
   [[nodiscard]] RecordPtr base_of(const RoundInput& input) const;
   [[nodiscard]] RecordPtr record_at(Revision version) const;
-  [[nodiscard]] const Merger* merger() const;
 
   const RoundQuestion& q_;
   bool no_quorum_ = false;

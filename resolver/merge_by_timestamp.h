@@ -1,7 +1,7 @@
 #pragma once
 
-// Merges the offers of a round when some changes overlap and the policy falls back to lww or fww.
-// The timestamps decide only the parts that overlap, as they do for a write.
+// Replays how versions up to 0.4.0 merged the offers of a round when some changes overlapped and
+// the policy fell back to lww or fww.
 
 #include <optional>
 #include <vector>

@@ -15,6 +15,7 @@
 #include "resolver/merge_by_timestamp.h"
 #include "resolver/receipt.h"
 #include "resolver/three_way.h"
+#include "resolver/turns.h"
 
 namespace waggle {
 namespace {
@@ -42,8 +43,9 @@ Stamp stamp_of(const ReceiptInput& input) {
 // Runs one chain on the inputs of one receipt.
 class Run {
  public:
-  Run(const Receipt& receipt, const Policy& policy, const Policies& policies)
-      : receipt_(receipt), policy_(policy), policies_(policies) {
+  // Without `in_turn`, offers are combined as up to version 0.4.0. Clean merges are the same.
+  Run(const Receipt& receipt, const Policy& policy, const Policies& policies, bool in_turn)
+      : receipt_(receipt), policy_(policy), policies_(policies), in_turn_(in_turn) {
     for (const ReceiptInput& input : receipt.inputs) {
       if (input.ancestor) {
         ancestors_.push_back(&input);
@@ -62,6 +64,7 @@ class Run {
     // A mergeable type joins the same way under every policy.
     if (const std::optional<ValueType> type = joined_type()) return crdt(*type);
     if (all_equal()) return gives(others_.front()->content, "equal");
+    if (takes_turns()) return in_turn();
     for (const Strategy strategy : policy_.chain()) {
       if (std::optional<Replay> replay = ask(strategy)) {
         if (replay->rule.empty()) replay->rule = to_text(strategy);
@@ -109,6 +112,55 @@ class Run {
         return write_is_unstructured() ? by_stamp(true) : crdt(ValueType::kRegister);
     }
     return std::nullopt;
+  }
+
+  [[nodiscard]] bool takes_turns() {
+    if (!in_turn_ || !in_round()) return false;
+    if (policy_.strategy != Strategy::kVector)
+      return policy_.strategy == Strategy::kMerge || policy_.strategy == Strategy::kCustom;
+    // A sole offer with the newest base wins, and that needs no values.
+    return std::ranges::none_of(others_, has_clock) &&
+           (policy_.otherwise != Strategy::kKeep || !by_version() || missed_deletion());
+  }
+
+  static Record record_of(const ReceiptInput& input) {
+    Record record;
+    if (input.value) record.value = *input.value;
+    record.version = input.version;
+    record.hlc = input.hlc;
+    record.writer.agent = input.agent;
+    if (input.merge_state) record.merge_state = share_state(*input.merge_state);
+    return record;
+  }
+
+  Replay in_turn() {
+    const std::string name(to_text(policy_.strategy));
+    if (policy_.uses(Strategy::kCustom) && policies_.merger(policy_.merger) == nullptr)
+      return *join();
+    if (std::ranges::any_of(receipt_.inputs, [](const ReceiptInput& input) {
+          return input.content != Hash128() && !input.value;
+        }))
+      return unknown(name, std::string(kNotRetained));
+    // A missing ancestor was lost only if the receipt shows that a merge fell back.
+    const std::string& rule = receipt_.rule;
+    const bool fell_back =
+        rule.contains("merge") && (rule.contains(kInTurn) || rule.contains(kOtherwise));
+    if (policy_.strategy == Strategy::kMerge && stands() && !fell_back &&
+        std::ranges::any_of(others_, [this](const ReceiptInput* input) {
+          return ancestor_of(*input) == nullptr && input->content != committed();
+        }))
+      return unknown(name, std::string(kNoAncestor));
+    // Otherwise the receipt lists them in their order.
+    if (!rule.contains(kInTurn)) std::ranges::stable_sort(others_, {}, &ReceiptInput::hlc);
+    const Record current = committed_ != nullptr ? record_of(*committed_) : Record();
+    Turns turns(&current, policy_, &policies_);
+    for (const ReceiptInput* input : others_) {
+      const ReceiptInput* const known = ancestor_of(*input);
+      const Record ancestor = known != nullptr ? record_of(*known) : Record();
+      turns.take(*input->value, stamp_of(*input), input->version, &ancestor);
+    }
+    const std::optional<Value>& value = turns.record().value;
+    return {value ? content_hash(*value) : Hash128(), turns.rule(), turns.has_parked(), {}};
   }
 
   // The type in a rule such as "crdt(counter)".
@@ -390,6 +442,7 @@ class Run {
   const Receipt& receipt_;
   const Policy& policy_;
   const Policies& policies_;
+  const bool in_turn_;
   std::vector<const ReceiptInput*> ancestors_;
   const ReceiptInput* committed_ = nullptr;
   std::vector<const ReceiptInput*> others_;
@@ -398,6 +451,11 @@ class Run {
 // Its parameters go into the policy; of "merge(lww)", by which `lww` had the word where both had
 // changed the same, into what is behind `merge`.
 std::optional<Strategy> strategy_of_word(std::string_view word, Policy& policy) {
+  if (const std::size_t colon = word.find(": "); word.starts_with(kInTurn) && colon != word.npos) {
+    if (const std::size_t open = word.find('('); open < colon)
+      std::from_chars(word.data() + open + 1, word.data() + colon, policy.conflict_window_millis);
+    word.remove_prefix(colon + 2);
+  }
   if (const std::optional<MergeRule> merging = merge_rule_of(word)) {
     policy.merging = *merging;
     if (!merging->fields.empty()) policy.otherwise = *strategy_of(merging->fields);
@@ -421,7 +479,7 @@ std::optional<Strategy> strategy_of_word(std::string_view word, Policy& policy) 
 }  // namespace
 
 Replay replay(const Receipt& receipt, const Policy& policy, const Policies& policies) {
-  return Run(receipt, policy, policies).run();
+  return Run(receipt, policy, policies, /*in_turn=*/true).run();
 }
 
 std::optional<Policy> policy_of_rule(const std::string& rule) {
@@ -491,14 +549,16 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
                                              changed->agent.value())};
       continue;
     }
-    std::optional<Policy> policy = policy_of_rule(receipt.rule);
+    const std::size_t turns = receipt.rule.find(kInTurn);
+    const bool in_turn = turns != std::string::npos;
+    std::optional<Policy> policy = policy_of_rule(receipt.rule.substr(in_turn ? turns : 0));
     if (!policy) {
       one = {Verified::kNotRun, fmt::format("the rule '{}' cannot be replayed", receipt.rule)};
       continue;
     }
     // Within a window of 0 what was within a wider one is decided by stamp, so what was passed over
     // is left out: the last word of the rule is what decided.
-    if (receipt.rule.find(kOtherwise) != std::string::npos) {
+    if (!in_turn && receipt.rule.contains(kOtherwise)) {
       const std::size_t last = receipt.rule.rfind(kOtherwise) + kOtherwise.size();
       const std::optional<Policy> deciding = policy_of_rule(receipt.rule.substr(last));
       if (deciding && deciding->strategy != Strategy::kKeep) {
@@ -509,11 +569,12 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
         policy = deciding;
       }
     }
-    Replay made = replay(receipt, *policy, policies);
+    Replay made = Run(receipt, *policy, policies, in_turn).run();
     for (bool* legacy : {&policy->merging.legacy_moves, &policy->merging.legacy_json}) {
       if (made.output == receipt.output || !policy->uses(Strategy::kMerge)) break;
       *legacy = true;
-      if (Replay older = replay(receipt, *policy, policies); older.output == receipt.output)
+      if (Replay older = Run(receipt, *policy, policies, in_turn).run();
+          older.output == receipt.output)
         made = std::move(older);
     }
     if (!made.output) {

@@ -108,44 +108,13 @@ void leave_out_of_receipt(const std::vector<std::size_t>& offers, RoundDecision&
   std::ranges::sort(decision.repeated);
 }
 
-// Where `merge` or `custom` has fallen back, it still combines the offers that it can. The decision
-// of the fallback then holds only for the others, unless it takes one of them.
-std::optional<RoundDecision> merge_other_offers(const RoundQuestion& q,
-                                                const RoundDecision& fallback) {
-  const Strategy strategy = q.policy->strategy;
-  if ((strategy != Strategy::kMerge && strategy != Strategy::kCustom) || fallback.joined ||
-      fallback.made || (fallback.park && answered(q) < q.roster))
-    return std::nullopt;
-  const std::vector<std::size_t> unmergeable = Decider(q).unmergeable();
-  if (fallback.winner && std::ranges::binary_search(unmergeable, *fallback.winner))
-    return std::nullopt;
-  const RoundQuestion others = without_offers(q, unmergeable);
-  Decider decider(others);
-  RoundDecision decision = decider.decide();
-  if (!has_offer(others) || decider.fell_back() || (fallback.park && !decision.commit))
-    return std::nullopt;
-  remember_hints(others, decision);
-  leave_out_of_receipt(unmergeable, decision);
-  decision.park = fallback.park;
-  decision.disputed = unmergeable;
-  if (fallback.park) decision.outcome = RoundOutcome::kParked;
-  if (!fallback.unused.empty())
-    for (const std::size_t i : unmergeable)
-      decision.unused.push_back({q.answers[i].agent, Reason::kNone, fallback.unused.front().text});
-  return decision;
-}
-
 RoundDecision decide_register(const RoundQuestion& q) {
   std::vector<std::size_t> unusable;
   for (std::size_t i = 0; i < q.answers.size(); ++i)
     if (is_typed_offer(q.answers[i]) || is_outdated_by_deletion(q, q.answers[i]))
       unusable.push_back(i);
   if (unusable.empty()) {
-    Decider decider(q);
-    RoundDecision decision = decider.decide();
-    if (decider.fell_back())
-      if (std::optional<RoundDecision> merged = merge_other_offers(q, decision))
-        return *std::move(merged);
+    RoundDecision decision = Decider(q).decide();
     remember_hints(q, decision);
     return decision;
   }

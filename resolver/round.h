@@ -7,12 +7,13 @@
 //   crdt     | the join of all values (resolver/join/join.h)  |
 //   lww      | the greatest (timestamp, agent id)             | another value is within the window
 //   fww      | the current value, else the least timestamp    | another value is within the window
-//   vector   | the causally latest, by clock or base version  | different values are concurrent
+//   vector   | the causally latest by vector clock            | different values are concurrent
 //   quorum   | the value with enough of the roster's votes    | no value has enough
-//   merge    | three-way merge, offer by offer                | changes overlap, or no ancestor
-//   custom   | the registered function's join                 | the function fails
 //   manual   | parked for a person                            |
 //   keep     | the current value                              |
+//
+// Under `merge`, `custom`, and `vector` without clocks, each offer passes the chain in turn as a
+// put does (resolver/turns.h).
 //
 // Equal values are never a conflict. The current value has no vote of its own, but gets that of
 // each member that answered without a usable offer. A chain that falls through to `keep` gives
@@ -83,7 +84,8 @@ struct RoundDecision {
   std::vector<UnusedOffer> unused;
   std::vector<std::size_t> repeated = {};  // sorted indexes of answers that the receipt leaves out
   std::string text = {};                   // a remark for the report
-  std::vector<std::size_t> disputed = {};  // sorted indexes of the offers that could not be merged
+  std::vector<std::size_t> disputed = {};  // sorted indexes of the offers that are parked
+  std::vector<std::size_t> order = {};     // indexes of the offers, if they were applied in turn
   std::vector<std::size_t> merged = {};  // sorted indexes of the offers whose changes the value has
 };
 

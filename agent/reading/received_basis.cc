@@ -83,6 +83,11 @@ bool ReceivedVersions::refers_to_received(const Entry& entry, const Received& re
                                           const Record* held) const {
   const bool covered = follower_.covers(entry.key);
   if (!covered && !step_.options().remote_application) return false;
+  // The coordinator recognizes a winning offer, and keeps it as the ancestor for longer than it
+  // would keep that version.
+  if (held != nullptr && held->version == received.taken &&
+      (is_condition(entry) || !is_won_by(*held, step_.options().agent)))
+    return false;
   // A key may have been created and deleted again, which only the coordinator knows.
   if (is_condition(entry)) return held == nullptr || !is_current(received, held);
   if (covered ? is_current(received, held)

@@ -31,6 +31,7 @@ struct ReceivedState {
   std::weak_ptr<const Record> collection = {};
   // Replaces `units_at` for the fields that own writes have edited or removed since.
   std::vector<std::pair<std::vector<std::string>, Revision>> field_units_at = {};
+  Revision taken = {};  // the version that an own offer became, if the key was not read since
   OwnThrough first_derived = {};
   OwnThrough last_derived = {};
   // The first own write that is based on a later read of one field. Only for keys outside the

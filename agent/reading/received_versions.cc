@@ -312,6 +312,8 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   if (item.read_at && known != keys_.end() && known->second.reads == 0 &&
       known->second.seen.revision > seen.revision)
     return;
+  const bool is_new = known == keys_.end() || known->second.seen.revision < seen.revision;
+  if (item.if_newer && !is_new) return;
   // A direct read follows the outcomes of the writes before it, even if those made no revision.
   listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision,
             item.field);
@@ -327,7 +329,6 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   // The replica's copy of the version costs no memory.
   const RecordPtr held = item.absent ? nullptr : view_.replica().find(key);
   const RecordPtr record = held && held->version == item.at.revision ? held : item.record;
-  const bool is_new = known == keys_.end() || known->second.seen.revision < seen.revision;
   const bool is_echo = record && record->writer.agent == step_.options().agent;
   if (!is_own_write && (item.read_at || (is_new && !is_echo))) on_read(key);
   const Received* const before = item.in_transit ? find({key, {}, DeleteOp{}, {}}) : nullptr;
@@ -376,6 +377,7 @@ void ReceivedVersions::on_state_loaded() {
 void ReceivedVersions::go_back(Received& received, Revision end) const {
   if ((received.version ? received.version : received.seen.revision) > end) received.undone = true;
   received.version = std::min(received.version, end);
+  if (received.taken > end) received.taken = {};
   received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
   if (received.read_at) received.read_at = std::min(*received.read_at, end);
   if (received.before) go_back(*received.before, end);

@@ -3,10 +3,10 @@
 // Remembers which version of each key the application last received, so that a write is checked
 // against that version and not against a replica that has moved on since.
 //
-// A key is received by a read, by a change that was handed over, or by the application's own put or
-// delete if that takes effect. For any other key, the view counts, except that `if_unchanged`
-// also refers to what the agent has forgotten; see EarlierVersionStore. A read of one field counts
-// only for that field.
+// A key is received by a read, by a change that was handed over, or by the application's own put,
+// delete or offer if that takes effect. For any other key, the view counts, except that
+// `if_unchanged` also refers to what the agent has forgotten; see EarlierVersionStore. A read of
+// one field counts only for that field.
 //
 // Keys outside the subscriptions are remembered too. Offers refer to them, and so do the writes of
 // a remote application, which reads them from the coordinator.
@@ -88,6 +88,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // The application gets the view, including the conditional writes that are still pending.
   void note_read(const Key& key);
   void note(const ReceivedCommand& command);
+  // An offer, since which the application has not read the key, is its value at this version.
+  void note_taken(const Key& key, Revision version);
   // For a write that the application has chosen.
   void note_write(const Mutation& mutation, const Entry& entry);
   // For a write that takes in the committed record `base`, which may be null.

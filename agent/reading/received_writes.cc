@@ -81,7 +81,10 @@ bool ReceivedVersions::filter(Delivery& delivery) {
     if (!overwrites(entry.op) || !write->is_chosen()) {
       const bool missed_nothing = (is_condition(entry) && write->is_chosen()) ||
                                   overwrites(entry.op) || entry.base.of_document;
-      if (missed_nothing && outcome.changed && outcome.key.empty() && !received.first_derived.seq)
+      // Otherwise only a later put, which may yet be refused, has made the key known.
+      const bool is_received = received.read_as || received.recalled;
+      if (is_received && missed_nothing && outcome.changed && outcome.key.empty() &&
+          !received.first_derived.seq)
         save(entry.key, outcome.revision);
       continue;
     }
@@ -124,6 +127,14 @@ void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome
   received.units_at = {};
   received.collection.reset();
   received.field_units_at.clear();
+}
+
+// It does not start to track the key, for which the view would then no longer count.
+void ReceivedVersions::note_taken(const Key& key, Revision version) {
+  for (Received* state = tracks(key) ? state_of(key) : nullptr; state != nullptr;
+       state = state->before.get())
+    state->taken = version;
+  save(key, version);
 }
 
 void ReceivedVersions::on_own_commit(Revision revision) {

@@ -12,7 +12,11 @@ namespace waggle::agent_core {
 
 StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& replica,
                                ReceivedVersions& received)
-    : step_(step), link_(link), replica_(replica), resuming_(step.options().resumes.previous) {
+    : step_(step),
+      link_(link),
+      replica_(replica),
+      received_(received),
+      resuming_(step.options().resumes.previous) {
   received.on_read = std::bind_front(&StandingOffers::note_read, this);
   received.on_listed = [this](const Listed& range) {
     for (const auto& [key, held] : offers_)
@@ -53,11 +57,10 @@ void StandingOffers::adopt(const Key& key, Offer offer) {
   correct_timestamp(offer);
   step_.hlc() = HlcClock(std::max(step_.hlc().last(), offer.hlc));
   last_id_ = std::max(last_id_, offer.id());
-  const std::uint64_t hash = hash128(key.value()).low;
   offers_[key] = {.offer = std::move(offer),
                   .call = step_.next_call(),
                   .sent_until = step_.now(),
-                  .read_since = !unread_.contains(hash) && !older_unread_.contains(hash)};
+                  .read_since = find_unread(key) == nullptr};
 }
 
 void StandingOffers::on_resume(const ResumeCommand& command) {
@@ -115,6 +118,23 @@ void StandingOffers::note_unread(const Key& key, Hlc id) {
   step_.save(ResumeEntry::Kind::kUnreadOffer, key.value(), state.take());
 }
 
+StandingOffers::Unread* StandingOffers::find_unread(const Key& key) {
+  for (auto* table : {&unread_, &older_unread_})
+    if (const auto found = table->empty() ? table->end() : table->find(hash128(key.value()).low);
+        found != table->end())
+      return &found->second;
+  return nullptr;
+}
+
+void StandingOffers::note_taken(const Key& key, Revision version) {
+  if (const Unread* unread = find_unread(key); unread != nullptr && !unread->edited)
+    received_.note_taken(key, version);
+}
+
+void StandingOffers::note_edit(const Key& key) {
+  if (Unread* unread = find_unread(key)) unread->edited = true;
+}
+
 void StandingOffers::note_read(const Key& key) {
   if (Held* held = find(key)) held->read_since = true;
   for (auto* table : {&unread_, &older_unread_})
@@ -130,17 +150,13 @@ Hlc StandingOffers::supersede(const Key& key) {
     if (!held->sent_until) end(key, OfferFate::kSuperseded);
     return id;
   }
-  for (auto* table : {&unread_, &older_unread_}) {
-    const auto found = table->empty() ? table->end() : table->find(hash128(key.value()).low);
-    if (found == table->end()) continue;
-    // Once such a write has committed, the next one starts from that.
-    const RecordPtr record =
-        std::exchange(found->second.overwritten, true) ? replica_.find(key) : nullptr;
-    const bool has_committed =
-        record && record->writer.agent == step_.options().agent && record->hlc > found->second.id;
-    return has_committed ? Hlc{} : found->second.id;
-  }
-  return {};
+  Unread* const unread = find_unread(key);
+  if (unread == nullptr) return {};
+  // Once such a write has committed, the next one starts from that.
+  const RecordPtr record = std::exchange(unread->overwritten, true) ? replica_.find(key) : nullptr;
+  const bool has_committed =
+      record && record->writer.agent == step_.options().agent && record->hlc > unread->id;
+  return has_committed ? Hlc{} : unread->id;
 }
 
 void StandingOffers::end_overwritten(const std::function<bool(const Key&)>& selected) {

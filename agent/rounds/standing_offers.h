@@ -50,6 +50,10 @@ class StandingOffers final : public Component {
   void end(const Key& key, OfferFate fate);
   // Ends these overwritten offers, whose outcomes the coordinator cannot give.
   void end_overwritten(const std::function<bool(const Key&)>& selected = {});
+  // A round has made the last offer or report the key's value.
+  void note_taken(const Key& key, Revision version);
+  // The application changes a part of the key.
+  void note_edit(const Key& key);
   // A handler has reported a new value.
   void note_report(const Key& key) { note_unread(key, next_id(latest_)); }
   // Later offers are stamped after this time of the coordinator, however slow the agent's clock is.
@@ -68,7 +72,11 @@ class StandingOffers final : public Component {
   struct Unread {
     Hlc id;
     bool overwritten = false;  // a put or delete has named it
+    bool edited = false;       // the application's value has changed in another way
   };
+
+  // Null if the key was read since its last offer.
+  [[nodiscard]] Unread* find_unread(const Key& key);
 
   // An id above all earlier ones.
   [[nodiscard]] Hlc next_id(Hlc at_least) {
@@ -83,6 +91,7 @@ class StandingOffers final : public Component {
   Step& step_;
   SessionLink& link_;
   const Replica& replica_;
+  ReceivedVersions& received_;
   std::map<Key, Held> offers_;
   std::size_t bytes_ = 0;
   std::set<Key> withdrawn_;  // includes every offer in that state

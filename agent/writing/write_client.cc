@@ -104,6 +104,8 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   for (Entry& entry : mutation.entries)
     if (overwrites(entry.op) && !options.derived)
       entry.base.after_offer = offers_.supersede(entry.key);
+    else
+      offers_.note_edit(entry.key);
   mutation.hlc = start != nullptr ? start->captured->timestamp : step_.write_timestamp();
   mutation.kind = options.kind;
   if (!has_state) first_.note_write();

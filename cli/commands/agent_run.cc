@@ -346,6 +346,9 @@ class AgentProgram {
     for (auto* command : {&on_change_, &on_proposal_})
       if (*command)
         for (const Json& report : (*command)->take_reports()) out_.add(report);
+    if (on_change_)
+      if (ReceivedCommand taken = on_change_->take_received(); !taken.items.empty())
+        executor_->note_received(std::move(taken));
     if (on_proposal_)
       for (const auto& [id, text] : on_proposal_->take_answers()) answer(id, text);
   }
@@ -425,10 +428,12 @@ class AgentProgram {
       cleared.set("swarm", config_.swarm).set("version", changed.to.revision.value());
       on_change_->add({}, changed.to.revision.value(), cleared);
     }
-    for (const Change& change : changed.changes) {
+    for (ReceivedCommand all = received(changed); ReceivedCommand::Item & item : all.items) {
+      const Change change{item.key, item.record};
       Json one = event_json("change", {});
       one.add_all(change_json(change));
-      on_change_->add(change.key.value(), change.record->version.value(), one);
+      item.if_newer = true;
+      on_change_->add(change.key.value(), change.record->version.value(), one, std::move(item));
     }
   }
 

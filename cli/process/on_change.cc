@@ -30,8 +30,9 @@ OnChange::~OnChange() {
   }
 }
 
-void OnChange::add(std::string key, std::uint64_t revision, const Json& change) {
-  Waiting waiting{std::move(key), revision, change.dump() + '\n'};
+void OnChange::add(std::string key, std::uint64_t revision, const Json& change,
+                   std::optional<ReceivedCommand::Item> received) {
+  Waiting waiting{std::move(key), revision, change.dump() + '\n', std::move(received)};
   const std::size_t bytes = waiting.input.size();
   auto call = [this, one = std::move(waiting)](const std::stop_token&) {
     run(one);
@@ -73,6 +74,11 @@ std::string OnChange::event(std::string_view what) const {
 std::vector<std::pair<std::string, std::string>> OnChange::take_answers() {
   const std::lock_guard lock(mutex_);
   return std::exchange(answers_, {});
+}
+
+ReceivedCommand OnChange::take_received() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(received_, {});
 }
 
 std::vector<Json> OnChange::take_reports() {
@@ -170,7 +176,9 @@ pid_t OnChange::spawn(const Waiting& change, int answer) {
       error = errno;
     }
     if (child > 0) children_.emplace(child, Child{change.key});
+    if (child > 0 && change.received) received_.items.push_back(*change.received);
   }
+  if (change.received) wake_();
   close(input);
   errno = error;
   return child;

@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,6 +25,7 @@
 
 #include "base/json/json_document.h"
 #include "cli/process/child.h"
+#include "protocol/calls/reads.h"
 #include "runtime/handler_pool.h"
 
 namespace waggle::cli {
@@ -43,7 +45,10 @@ class OnChange {
   OnChange(const OnChange&) = delete;
   OnChange& operator=(const OnChange&) = delete;
 
-  void add(std::string key, std::uint64_t revision, const Json& change);
+  // take_received() returns `received` once the command has started.
+  void add(std::string key, std::uint64_t revision, const Json& change,
+           std::optional<ReceivedCommand::Item> received = {});
+  [[nodiscard]] ReceivedCommand take_received();
   // The answer for this key is no longer needed, so its run is killed if another needs the place.
   void retire(const std::string& key);
   // What is worth telling since the last call: runs that failed, changes that were dropped.
@@ -60,6 +65,7 @@ class OnChange {
     std::string key;
     std::uint64_t revision = 0;
     std::string input;
+    std::optional<ReceivedCommand::Item> received;
   };
   struct Child {
     std::string key;
@@ -81,6 +87,7 @@ class OnChange {
   std::mutex mutex_;
   // Guarded by mutex_:
   std::vector<Json> reports_;
+  ReceivedCommand received_;
   std::vector<std::pair<std::string, std::string>> answers_;
   std::uint64_t dropped_ = 0;        // since the last report
   std::map<pid_t, Child> children_;  // running, not yet reaped

@@ -1,6 +1,9 @@
 #include "coordinator/offers/offer_bases.h"
 
 #include <algorithm>
+#include <memory>
+
+#include "resolver/three_way.h"
 
 namespace waggle {
 namespace {
@@ -16,98 +19,118 @@ Hlc newest_field(const Value& value) {
   return newest;
 }
 
-bool is_report(const Word& word, Hlc round_time) {
-  return word.entry->stamped_by_round || word.entry->answer->offer.hlc == round_time;
-}
-
-Author author_of(const RoundInput& input) {
+// Converts the wire form of what an offer's author knew.
+Base base_of(const BaseContext& context, const RoundInput& input) {
   const Offer& offer = input.offer;
   // Beside a received version, `absent_at` covers only deletions.
   const bool received = offer.basis.source == Source::kReceived && offer.based_on;
   const Revision seen = received ? offer.based_on : std::max(offer.based_on, offer.basis.absent_at);
   const Seq last = std::max(offer.basis.own.seq, offer.basis.last_write);
-  Author author{input.agent, offer.basis.own.incarnation, Seq(last.value() + 1), {}, seen, {}};
-  if (last) author.own_through.push_back(offer.basis.own);
-  return author;
+  Base base{{input.agent, offer.basis.own.incarnation, Seq(last.value() + 1), {}, seen, {}}};
+  if (last) base.author.own_through.push_back(offer.basis.own);
+  if (offer.basis.source == Source::kExplicit) {
+    // The application says where its value began, unless a handler only repeats its report.
+    const RecordPtr earlier =
+        input.is_report ? context.history.offered(context.key, input.agent) : nullptr;
+    if (earlier && *register_in(earlier.get()) == offer.value)
+      base.offered = Base::Offered::kIfNewer;
+    return base;
+  }
+  base.offered =
+      offer.basis.source == Source::kReplica ? Base::Offered::kAlways : Base::Offered::kIfNewer;
+  if (context.history.follows_own_offer(context.key, *context.present, input.agent) &&
+      register_of(context.present.get()) != offer.value)
+    base.author.seen = std::max(seen, context.present->version);
+  return base;
 }
 
-// True if a round has made the author's previous offer the current value.
-bool follows_own_offer(const RoundInput& input, const Record& present) {
-  const auto winner = present.metadata.find(kOfferedBy);
-  return present.writer.agent.value() == kCoordinatorName && winner != present.metadata.end() &&
-         winner->second == input.agent.value() && input.offer.basis.source != Source::kExplicit;
-}
-
-// `may_repeat`: whether an offer that equals its author's winning offer is also based on it.
-bool knows(const RoundInput& input, const Author& author, const Record& present, bool may_repeat) {
+bool knows(const Offer& offer, const Author& author, const Record& present) {
   if (present.version <= author.seen) return true;
   // Only a write that replaced the whole value tells its writer what the key holds.
   // Nobody chose to remove a value that has expired, so an offer may bring it back.
   if (!present.live())
-    return present.version <= input.offer.basis.absent_at || author.own(present.writer) ||
+    return present.version <= offer.basis.absent_at || author.own(present.writer) ||
            present.metadata.contains("expired_after_ms");
-  return register_in(&present) != nullptr &&
-         (author.own(present.writer) ||
-          (follows_own_offer(input, present) &&
-           (may_repeat || *register_in(&present) != input.offer.value)));
+  return register_in(&present) != nullptr && author.own(present.writer);
 }
 
-// The application has seen nothing newer than its previous offer unless it has received or written
-// the key since. With an explicit base, it says itself where a value began, unless a handler only
-// repeats its report.
-RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
-                        const Author& author, const Record& present, const History& history) {
-  const Offer& offer = input.offer;
-  RecordPtr earlier = history.offered(key, input.agent);
-  if (!earlier) return nullptr;
-  if (offer.basis.source == Source::kExplicit &&
-      (!reported || *register_in(earlier.get()) != offer.value))
-    return nullptr;
-  // The ancestor is lost if it includes a write that may have followed this offer.
-  if (earlier->writer.seq && !author.wrote(earlier->writer) &&
-      author.seen < history.oldest_version(key, present))
-    return nullptr;
-  // A put counts as receiving the key, so the author's writes since are patches.
-  if (offer.basis.source == Source::kReplica) return earlier;
-  if (earlier->version <= author.seen) return nullptr;
-  if (author.own(present.writer)) return present.version <= earlier->version ? earlier : nullptr;
-  const RecordPtr written = history.known_to(key, author);
-  return written && written->version > earlier->version ? nullptr : earlier;
+// An amendment decides an absent key again, although History has the reports that created it.
+RecordPtr previous_report(const BaseContext& context, const RoundInput& input) {
+  return input.is_report && register_in(context.present.get()) != nullptr
+             ? context.history.reported(context.key, input.agent)
+             : nullptr;
 }
 
-// An earlier offer is the ancestor only if it is newer than this. `known` is that of a first offer.
-Revision received_through(const Offer& offer, const Record* known) {
-  if (offer.basis.source == Source::kExplicit) return Revision(UINT64_MAX);
-  return offer.basis.source == Source::kReceived && known != nullptr ? known->version : Revision();
+bool repeats_report(const BaseContext& context, const RoundInput& input) {
+  const RecordPtr previous = previous_report(context, input);
+  return previous && *register_in(previous.get()) == input.offer.value;
 }
 
-// Adds the author's patches to what it knew. Returns false if that ancestor is lost.
-bool set_ancestor(const Key& key, const RecordPtr& known, const Author& author,
-                  const Record& present, const History& history, RoundInput& input) {
-  const RecordPtr patched = history.with_own_patches(key, known, present, author);
-  // An offer or a write that was merged never became a version.
-  const RecordPtr committed = history.at(key, known->version);
-  if (!patched || known == committed) input.offer.based_on = known->version;
-  // The version that the earlier offer's round made must not stand in for it.
-  if (!patched && (committed || known->version == present.version)) input.offer.based_on = {};
-  if (patched != committed) input.earlier_offer = patched;
-  return patched != nullptr;
-}
-
-// A report of the current value gives way to a change of that value. Without one it counts as
-// current, or a repeated round would find the winner of the previous one outdated.
-void rank_equal_reports(const std::vector<Word>& words, Hlc round_time, RoundQuestion& question) {
-  const Revision version = question.present->version;
-  const Register& current = *register_in(question.present);
-  const bool changed = std::ranges::any_of(question.answers, [&](const RoundInput& input) {
-    return input.kind == AnswerKind::kOffer && input.offer.based_on >= version &&
-           input.offer.value != current;
+// Returns null if the ancestor is lost.
+RecordPtr set_ancestor(const BaseContext& context, const Policy& policy, Base base,
+                       RoundInput& input) {
+  const Key& key = context.key;
+  const RecordPtr& present = context.present;
+  const History& history = context.history;
+  // The stored offer may include a write that followed this one. No version can stand in for it.
+  const RecordPtr earlier = history.offered(key, input.agent);
+  const bool is_ahead = base.offered != Base::Offered::kNo && earlier && earlier->writer.seq &&
+                        !base.author.wrote(earlier->writer) &&
+                        base.author.seen < history.oldest_version(key, *present);
+  if (is_ahead) base.offered = Base::Offered::kNo;
+  RecordPtr ancestor = history.ancestor(key, present, base, [&]() -> RecordPtr {
+    if (!policy.uses(Strategy::kMerge) || !base.author.seen || is_ahead ||
+        repeats_report(context, input))
+      return nullptr;
+    // An amendment cannot wait for the log, so the offer stands for the next round.
+    if (context.is_amendment) input.kind = AnswerKind::kBehind;
+    return context.load ? context.load(key, base.author) : nullptr;
   });
-  for (std::size_t i = 0; i < words.size(); ++i) {
-    Offer& offer = question.answers[i].offer;
-    if (is_report(words[i], round_time) && offer.value == current)
-      offer.based_on = changed ? std::min(offer.based_on, Revision(version.value() - 1)) : version;
+  Revision& based_on = input.offer.based_on;
+  if (!ancestor) {
+    if (based_on >= present->version || history.at(key, based_on)) based_on = {};
+  } else if (ancestor == present || ancestor == history.at(key, ancestor->version)) {
+    based_on = ancestor->version;
+  } else {
+    input.earlier_offer = ancestor;
   }
+  return ancestor;
+}
+
+// What stands in for the previous report of an agent that has made none: an object has no fields.
+RecordPtr before_first_report(const Register& reported) {
+  static const RecordPtr kEmpty = [] {
+    auto record = std::make_shared<Record>();
+    record->value = Register{ContentType::kJson, "{}"};
+    record->content = content_hash(*record->value);
+    return record;
+  }();
+  const std::size_t first = reported.bytes.find_first_not_of(" \t\r\n");
+  const bool is_object = reported.content == ContentType::kJson && first != std::string::npos &&
+                         reported.bytes[first] == '{';
+  return is_object ? kEmpty : nullptr;
+}
+
+// A report is a whole state, but asserts only its changes. `ancestor` is null if it is lost.
+void keep_only_changes(const BaseContext& context, const Policy& policy, const RecordPtr& ancestor,
+                       RoundInput& input) {
+  Register& reported = input.offer.value;
+  if (repeats_report(context, input)) {
+    input.earlier_offer = nullptr;
+    input.offer.based_on = context.present->version;
+    if (register_of(context.present.get()) != reported) input.kind = AnswerKind::kBehind;
+    return;
+  }
+  RecordPtr previous = previous_report(context, input);
+  if (!previous) previous = before_first_report(reported);
+  if (!ancestor) input.earlier_offer = previous;
+  if (!ancestor || !previous || ancestor->content == previous->content) return;
+  // A disputed move would take the whole report, and so drop the fields of others.
+  const MergeRule rule{
+      .favor = MergeFavor::kTheirs, .array_keys = policy.merging.array_keys, .legacy_moves = true};
+  if (auto changed = merge_three_way(*register_in(previous.get()), *register_in(ancestor.get()),
+                                     reported, rule))
+    reported = std::move(changed->value);
 }
 
 // True if the round compares the offers by their bases first, and only then by their timestamps.
@@ -142,107 +165,81 @@ void stamp_reports(Hlc round_time, bool by_base, std::vector<RoundInput>& answer
   }
 }
 
-// True for a report that has not changed since before that revision.
-bool is_repeated_across(const Offer& offer, Revision revision, Hlc round_time) {
-  return offer.basis.since != Hlc{} && offer.basis.since < round_time &&
-         offer.basis.since_head < revision;
-}
-
-// True if a fallback could let the offer replace the current record, which its author has not seen.
-// Without a fallback, the round refuses an offer that has a base.
-bool may_overwrite(const RoundInput& input, const RoundQuestion& question) {
-  const Policy& policy = *question.policy;
+// True for a report that has not changed since before the key was written at that revision. Vector
+// clocks compare it by themselves.
+bool predates(const RoundInput& input, Revision written, const BaseContext& context) {
   const Offer& offer = input.offer;
-  const Register* const current = register_in(question.present);
-  if (current == nullptr)
-    return policy.otherwise != Strategy::kKeep || !offer.based_on || !offer.hints.clock.empty();
-  if (policy.otherwise == Strategy::kKeep || *current == offer.value) return false;
-  if (policy.strategy == Strategy::kVector) {
-    const MergeStatePtr& state = question.present->merge_state;
-    return offer.hints.clock.empty() || !state || state->clock.empty();
-  }
-  // These two fallbacks join whole values. The others decide only the changes that overlap.
-  const RecordPtr ancestor =
-      input.earlier_offer ? input.earlier_offer : question.history(offer.based_on);
-  return !ancestor || ((policy.uses(Strategy::kCrdt) || policy.uses(Strategy::kCustom)) &&
-                       *register_in(ancestor.get()) == offer.value);
+  const Record* const present = context.present.get();
+  const bool has_clocks = !offer.hints.clock.empty() && register_in(present) != nullptr &&
+                          present->merge_state && !present->merge_state->clock.empty();
+  return offer.basis.since != Hlc{} && offer.basis.since < context.round_time &&
+         offer.basis.since_head < written && !has_clocks && register_of(present) != offer.value;
 }
 
 // For a key without a record. A clear deletes every key. Any other forgotten deletion counts only
 // if the offer's base shows that the key existed.
 bool may_predate_deletion(const Offer& offer, const SwarmRow& swarm) {
-  const auto predates = [&](Revision revision, Hlc hlc) {
+  const auto is_before = [&](Revision revision, Hlc hlc) {
     return std::max(offer.based_on, offer.basis.absent_at) < revision &&
            (hlc == Hlc{} || offer.hlc <= hlc);
   };
-  return offer.based_on ? predates(swarm.floor, swarm.floor_hlc)
-                        : predates(swarm.cleared, swarm.cleared_hlc);
+  return offer.based_on ? is_before(swarm.floor, swarm.floor_hlc)
+                        : is_before(swarm.cleared, swarm.cleared_hlc);
 }
 
 }  // namespace
 
-void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
-                         const History& history, const SwarmRow& swarm, RoundQuestion& question) {
+void resolve_offer_bases(const BaseContext& context, const std::vector<Word>& words,
+                         RoundQuestion& question) {
+  const Policy& policy = *question.policy;
+  const Record* const present = question.present;
+  const bool is_register = register_in(present) != nullptr;
   const bool by_base = orders_by_base(question);
-  stamp_reports(round_time, by_base, question.answers);
-  const auto leave_out_if_outdated = [&](RoundInput& input, Revision written) {
-    if (by_base && is_repeated_across(input.offer, written, round_time) &&
-        may_overwrite(input, question))
-      input.kind = AnswerKind::kBehind;
-  };
-  if (question.present == nullptr) {
-    for (std::size_t i = 0; i < question.answers.size(); ++i) {
-      RoundInput& input = question.answers[i];
-      if (input.kind != AnswerKind::kOffer) continue;
-      input.may_predate_deletion =
-          !is_report(words[i], round_time) && may_predate_deletion(input.offer, swarm);
-      Offer& offer = input.offer;
-      // The deletion counts as seen, as it would with its tombstone.
-      if (offer.basis.absent_at >= std::max(swarm.floor, offer.based_on)) offer.based_on = {};
-      if (offer.based_on) leave_out_if_outdated(input, swarm.floor);
-    }
-    return;
-  }
-  const Record& present = *question.present;
-  const bool is_register = register_in(&present) != nullptr;
+  for (std::size_t i = 0; i < words.size(); ++i)
+    question.answers[i].is_report = words[i].entry->stamped_by_round;
+  stamp_reports(context.round_time, by_base, question.answers);
   // The other types join without regard to versions and timestamps.
-  if (present.live() && !is_register && type_of(*present.value) != ValueType::kMap) return;
-  const bool merges = is_register && (question.policy->uses(Strategy::kMerge) ||
-                                      question.policy->uses(Strategy::kManual));
+  if (present != nullptr && present->live() && !is_register &&
+      type_of(*present->value) != ValueType::kMap)
+    return;
+  const bool merges =
+      is_register && (policy.uses(Strategy::kMerge) || policy.uses(Strategy::kManual));
+  const bool merges_first = by_base && policy.strategy == Strategy::kMerge;
   std::optional<Hlc> newest;
-  for (std::size_t i = 0; i < question.answers.size(); ++i) {
-    RoundInput& input = question.answers[i];
+  for (RoundInput& input : question.answers) {
     if (input.kind != AnswerKind::kOffer) continue;
-    const Author author = author_of(input);
-    const bool may_repeat =
-        question.policy->uses(Strategy::kVector) && !is_report(words[i], round_time);
-    bool current = knows(input, author, present, may_repeat);
-    if (merges) {
-      RecordPtr known =
-          earlier_offer(key, input, is_report(words[i], round_time), author, present, history);
-      if (!known && !current) known = history.known_to(key, author);
-      const Revision seen = received_through(input.offer, current ? &present : known.get());
-      if (const auto ancestor = history.ancestor_after_eviction(key, input.agent, seen, present)) {
-        known = *ancestor;
-        current = current && known;
-        if (!known) input.offer.based_on = {};
-      }
-      if (known && !set_ancestor(key, known, author, present, history, input)) current = false;
+    Offer& offer = input.offer;
+    bool current = false;
+    RecordPtr ancestor;
+    if (present == nullptr) {
+      // The oldest agents mark a report only by giving it the round's timestamp.
+      input.may_predate_deletion = !input.is_report && offer.hlc != context.round_time &&
+                                   may_predate_deletion(offer, context.swarm);
+      // The deletion counts as seen, as it would with its tombstone.
+      if (offer.basis.absent_at >= std::max(context.swarm.floor, offer.based_on))
+        offer.based_on = {};
+      current = !offer.based_on;
+    } else {
+      const Base base = base_of(context, input);
+      if (merges) ancestor = set_ancestor(context, policy, base, input);
+      current = knows(offer, base.author, *present) && (ancestor || !merges);
+      // An agent that lacked the record does not know which version its base stands for.
+      if (!current && !present->live() && offer.basis.source == Source::kReplica)
+        offer.based_on = base.author.seen;
     }
-    // An agent that lacked the record does not know which version its base stands for.
-    if (!current && !present.live() && input.offer.basis.source == Source::kReplica)
-      input.offer.based_on = author.seen;
-    if (!current) {
-      leave_out_if_outdated(input, present.version);
-      continue;
+    if (current && present != nullptr) {
+      if (!newest)
+        newest = std::max(present->hlc, present->live() ? newest_field(*present->value) : Hlc{});
+      offer.hlc = std::max(offer.hlc, Hlc{newest->bits + 1});
+      offer.based_on = present->live() ? present->version : Revision{};
     }
-    if (!newest)
-      newest = std::max(present.hlc, present.live() ? newest_field(*present.value) : Hlc{});
-    input.offer.hlc = std::max(input.offer.hlc, Hlc{newest->bits + 1});
-    input.offer.based_on = present.live() ? present.version : Revision{};
+    if (by_base && !current && !(merges_first && ancestor) &&
+        predates(input, present != nullptr ? present->version : context.swarm.floor, context))
+      input.kind = AnswerKind::kBehind;
+    else if (merges_first && input.is_report && offer.basis.source != Source::kExplicit &&
+             (is_register || !offer.based_on))
+      keep_only_changes(context, policy, ancestor, input);
   }
-  if (is_register && question.policy->uses(Strategy::kVector))
-    rank_equal_reports(words, round_time, question);
 }
 
 }  // namespace waggle

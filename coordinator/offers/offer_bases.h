@@ -2,6 +2,7 @@
 
 // Works out what the author of each offer knew of its key, before the offers are weighed.
 
+#include <functional>
 #include <vector>
 
 #include "coordinator/offers/answer_list.h"
@@ -11,15 +12,28 @@
 
 namespace waggle {
 
-// Rewrites the offers of the question, whose answers correspond to `words`. The reports of
-// handlers have the timestamp `round_time`.
+// Finds a version of the key that has left the history. Returns null if it cannot.
+using LoadVersion = std::function<RecordPtr(const Key&, const Author&)>;
+
+struct BaseContext {
+  const Key& key;
+  const RecordPtr& present;
+  Hlc round_time;  // the timestamp of the handlers' reports
+  const History& history;
+  const SwarmRow& swarm;
+  const LoadVersion& load;  // may be empty
+  bool is_amendment;
+};
+
+// Rewrites the offers of the question, whose answers correspond to `words`.
 //
 //  - `based_on` becomes the version that the author knew, counting its own writes and offers.
 //  - An offer that knew the current version gets a later timestamp than that version has.
-//  - `earlier_offer` is set if a merge starts from the author's previous offer or patches.
-//  - Reports are stamped by when they last changed, and an outdated one becomes kBehind.
-//  - `may_predate_deletion` is set by the deletions that `swarm` has forgotten.
-void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
-                         const History& history, const SwarmRow& swarm, RoundQuestion& question);
+//  - `earlier_offer` is set if the ancestor is not a version in the history.
+//  - Reports are stamped by when they last changed, and one that abstains becomes kBehind.
+//  - Under `merge`, a report becomes its ancestor with the changes since the previous report.
+//  - `may_predate_deletion` is set by the deletions that the swarm has forgotten.
+void resolve_offer_bases(const BaseContext& context, const std::vector<Word>& words,
+                         RoundQuestion& question);
 
 }  // namespace waggle

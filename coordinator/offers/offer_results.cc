@@ -32,9 +32,7 @@ std::optional<OfferOutcome> OfferResults::outcome_of(const Settlement::Named& na
   } else if (unused != nullptr) {
     outcome = refused_outcome(*entry->answer, outcome.version, unused->reason, unused->text);
   } else if (is_in(named.parked)) {
-    // It keeps standing if the conflict had no room for it.
-    if (!swarm_.conflicts.inbox().holds(named.key, round_.asking.roster[member], offer.value))
-      return std::nullopt;
+    if (is_in(named.without_room)) return std::nullopt;
     outcome.fate = OfferFate::kParked;
   } else if (!outcome.took) {
     const Register* const value = register_in(record);

@@ -13,6 +13,26 @@ void Round::enroll(const AgentId& member) {
   asking.answers.emplace_back();
 }
 
+std::size_t Round::drop_missing(const std::function<bool(const AgentId&)>& selected) {
+  std::size_t kept = 0;
+  for (std::size_t place = 0; place < asking.roster.size(); ++place) {
+    if (const AgentId& member = asking.roster[place];
+        !asking.answers[place].list && selected(member)) {
+      asking.places.erase(member);
+      asking.failed.erase(member);
+      asking.unsettled.reset();
+    } else if (const std::size_t to = kept++; to != place) {
+      asking.places[member] = to;
+      asking.roster[to] = std::move(asking.roster[place]);
+      asking.answers[to] = std::move(asking.answers[place]);
+    }
+  }
+  const std::size_t dropped = asking.roster.size() - kept;
+  asking.roster.resize(kept);
+  asking.answers.resize(kept);
+  return dropped;
+}
+
 const MemberAnswer* Round::answer_of(const AgentId& member) const {
   const auto place = asking.places.find(member);
   return place != asking.places.end() && asking.answers[place->second].list

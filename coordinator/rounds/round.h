@@ -3,7 +3,7 @@
 // The state of one sync round, from its request to its report. rounds.h describes its life cycle.
 
 #include <cstdint>
-#include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -83,6 +83,7 @@ struct Round {
     std::uint64_t scope = 0;     // identifies the keys or globs
     std::uint64_t purges = 0;    // StepContext::purges() at the asking
     Instant remind_at;
+    Instant probe_at;  // when the connections of the silent members are checked next
     std::vector<AgentId> roster;
     std::unordered_map<AgentId, std::size_t> places;  // in the roster
     // The members that may read only some of the keys, and take no part in the others.
@@ -113,16 +114,19 @@ struct Round {
     Revision version;  // of the record or tombstone after the decision; 0: none
     Revision head;     // of the swarm then
     Instant until;     // the end of the policy's `amend` period
-    // RoundInput::earlier_offer of each offer, which History has replaced since.
-    std::map<AgentId, RecordPtr> earlier_offers = {};
+    // The offers as they were merged. History has replaced their ancestors since.
+    std::map<AgentId, RoundInput> merged = {};
   };
   // The progress of deciding the keys of one asking.
   struct Settling {
     std::shared_ptr<JoinedOffers> joined;  // null if no answer has a repeatable offer
     coord::WriteJobs::Progress jobs;       // of the next slice
-    Key through;                           // the keys are settled up to this one
-    bool gave_way = false;                 // it left the previous group to other writers
-    std::vector<Key> moved;                // to be asked again
+    std::map<std::pair<Key, AgentId>, RecordPtr> ancestors;  // of the next slice, from the log
+    std::size_t ancestor_bytes = 0;
+    std::size_t pending_ancestors = 0;  // the slice waits for them
+    Key through;                        // the keys are settled up to this one
+    bool gave_way = false;              // it left the previous group to other writers
+    std::vector<Key> moved;             // to be asked again
     std::vector<Left> left;
     std::map<AgentId, MemberAnswer> belated;  // answers that arrived meanwhile
     std::optional<Error> stopped;             // why the other keys stay as they are
@@ -141,9 +145,9 @@ struct Round {
     RoundId interrupted;     // the same call's round, which committed something before a restart
     std::string unusable;    // why an offer did not count towards `min_offers`
     std::map<Key, Refusals> refused;
-    std::deque<KeyReport> reports;  // of keys that are decided already
-    std::size_t report_bytes = 0;   // of those that the caller may see
-    std::size_t unlisted = 0;       // keys for which the report has no room
+    std::vector<KeyReport> reports;  // of keys that are decided already
+    std::size_t report_bytes = 0;    // of those that the caller may see
+    std::size_t unlisted = 0;        // keys for which the report has no room
     RoundOutcome worst_unlisted = RoundOutcome::kUnchanged;
     std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
   };
@@ -158,7 +162,13 @@ struct Round {
 
   // True once answers are no longer collected.
   [[nodiscard]] bool is_settling() const { return phase >= Phase::kSettlingEarly; }
+  // True if the next slice waits for a job or for the log.
+  [[nodiscard]] bool is_blocked() const {
+    return settling.jobs.wanted || settling.pending_ancestors > 0;
+  }
   void enroll(const AgentId& member);
+  // Takes the selected ones of the missing members out of the roster. Returns their number.
+  std::size_t drop_missing(const std::function<bool(const AgentId&)>& selected);
   // Null if the member is not in the roster or has not answered.
   [[nodiscard]] const MemberAnswer* answer_of(const AgentId& member) const;
   // The answers' entries for the keys above `after`.

@@ -156,9 +156,8 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, Settlement& settlemen
   return versions;
 }
 
-bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weighed,
-                                 const Record* current) {
-  bool room = true;
+bool RoundCommitter::park_offers(RoundId round, Settlement& settlement,
+                                 const Settlement::Weighed& weighed, const Record* current) {
   ParkedConflict conflict;
   conflict.key = weighed.key;
   conflict.round = round;
@@ -166,12 +165,9 @@ bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weigh
   for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
     const RoundInput& input = weighed.inputs[i];
     if (input.kind != AnswerKind::kOffer || !weighed.parks(i) ||
-        conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value))
+        conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value) ||
+        !conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size()))
       continue;
-    if (!conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size())) {
-      room = false;
-      continue;
-    }
     const std::optional<Register> ancestor =
         register_of(ancestor_of(weighed.key, current, input).get());
     if (conflict.sides.size() == 1) conflict.ancestor = ancestor;
@@ -179,10 +175,17 @@ bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weigh
     conflict.sides.push_back({input.agent, input.offer.based_on, input.offer.hlc,
                               step_.wall_millis(), input.offer.value});
   }
-  if (!room) step_.count("conflicts_without_room");
-  if (conflict.sides.size() == 1) return false;
-  conflicts_.park(std::move(conflict));
-  return true;
+  const bool adds = conflict.sides.size() > 1;
+  if (adds) conflicts_.park(std::move(conflict));
+  Settlement::Named& named =
+      *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
+  for (const std::size_t i : named.parked)
+    if (const RoundInput& input = weighed.inputs[i];
+        input.kind == AnswerKind::kOffer &&
+        !conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value))
+      named.without_room.push_back(i);
+  if (!named.without_room.empty()) step_.count("conflicts_without_room");
+  return adds;
 }
 
 Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& weighed,
@@ -200,7 +203,13 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
   std::set<Revision> ancestors;
   std::size_t value_bytes = 0;
   receipt.inputs.reserve(1 + weighed.inputs.size());
-  for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
+  // The offers are listed in the order in which they were applied.
+  std::vector<std::size_t> order = weighed.order;
+  for (std::size_t i = 0; i < weighed.inputs.size(); ++i)
+    if (weighed.order.empty() || weighed.inputs[i].kind != AnswerKind::kOffer ||
+        std::ranges::binary_search(weighed.repeated, i))
+      order.push_back(i);
+  for (const std::size_t i : order) {
     const RoundInput& input = weighed.inputs[i];
     const std::uint32_t votes = weighed.weights.empty() ? 0 : weighed.weights[i];
     if (input.kind != AnswerKind::kOffer || std::ranges::binary_search(weighed.repeated, i)) {
@@ -243,9 +252,9 @@ void RoundCommitter::record_unchanged(RoundId round, const Settlement::Weighed& 
 void RoundCommitter::remember_offers(const Settlement& settlement,
                                      const Settlement::Weighed& weighed) {
   if (!weighed.merges || ledger_.history_depth(weighed.key) == 0) return;
-  if (!std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key)
-           ->decided)
-    return;
+  const Settlement::Named& named =
+      *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
+  if (!named.decided) return;
   const RecordPtr current = ledger_.find(weighed.key);
   if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;
   std::set<std::string_view> unused;
@@ -253,17 +262,26 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
     for (const UnusedOffer& offer : of_key->second) unused.insert(offer.agent.value());
   for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
     const RoundInput& input = weighed.inputs[i];
-    if (input.kind != AnswerKind::kOffer || weighed.parks(i)) continue;
-    if (unused.contains(input.agent.value())) continue;
+    if (input.kind != AnswerKind::kOffer || unused.contains(input.agent.value())) continue;
+    const auto record_of = [&](const Register& value) {
+      auto record = ledger_.new_record(input.offer.stamp(), {input.agent, {}, {}}, nullptr);
+      record->version = current->version;
+      record->value = value;
+      record->content = content_hash(value);
+      return record;
+    };
+    const Register& given = named.words[i].entry->answer->offer.value;
+    // A report for which the conflict had no room is not spent.
+    if (input.is_report && !std::ranges::binary_search(named.without_room, i) &&
+        register_of(ledger_.history().reported(weighed.key, input.agent).get()) != given)
+      ledger_.history().set_reported(weighed.key, record_of(given), step_.rows());
+    if (weighed.parks(i)) continue;
     const Hash128 content = content_hash(input.offer.value);
     const RecordPtr kept = ledger_.history().offered(weighed.key, input.agent);
     if (kept && kept->content == content &&
         (kept == input.earlier_offer || kept->version == current->version))
       continue;
-    auto offered = ledger_.new_record(input.offer.stamp(), {input.agent, {}, {}}, nullptr);
-    offered->version = current->version;
-    offered->value = input.offer.value;
-    offered->content = content;
+    const auto offered = record_of(input.offer.value);
     // An offer that needs a change from before the history is lost as an ancestor.
     if (may_miss_patch(weighed, input, kept.get())) set_next_write(*offered, Revision(1));
     ledger_.history().add_offer(weighed.key, input.offer, offered, weighed.before, step_.rows());

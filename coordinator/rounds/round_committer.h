@@ -26,8 +26,9 @@ class RoundCommitter {
   // Makes one commit, or several if a frame cannot hold it. Returns each key's new version.
   [[nodiscard]] std::map<Key, Revision> commit(RoundId id, Settlement& settlement, Permit permit);
   // Returns false if no offer was added, because all were parked already or the inbox is full.
-  [[nodiscard]] bool park_offers(RoundId round, const Settlement::Weighed& weighed,
-                                 const Record* current);
+  // Fills Settlement::Named::without_room.
+  [[nodiscard]] bool park_offers(RoundId round, Settlement& settlement,
+                                 const Settlement::Weighed& weighed, const Record* current);
   // Lists every input of the decision. Agents without an offer add to the current value's weight.
   [[nodiscard]] Receipt receipt_of(RoundId round, const Settlement::Weighed& weighed,
                                    const Record* current) const;

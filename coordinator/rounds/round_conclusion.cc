@@ -91,8 +91,8 @@ void RoundService::amend_round(DecidedRound& decided) {
     if (const RecordPtr current = swarm.ledger.find(weighed.key);
         current && current->merge_state != weighed.merge_state && !versions.contains(weighed.key))
       swarm.committer.record_unchanged(decided.round.id, weighed, *current);
-    for (const RoundInput& input : weighed.inputs)
-      left.earlier_offers.try_emplace(input.agent, input.earlier_offer);
+    if (weighed.merges)
+      for (const RoundInput& input : weighed.inputs) left.merged.try_emplace(input.agent, input);
     swarm.committer.remember_offers(settlement, weighed);
   }
   OfferResults results(swarm, decided.round, settlement, OfferResults::Kind::kAmendment);
@@ -219,23 +219,53 @@ void RoundService::keep_joined_offers(Round& round) {
     joined_.put(round.request.swarm, round.asking.scope, std::move(joined));
 }
 
+// The round keeps what it has loaded, because the loader holds only a few ancestors.
+RecordPtr RoundService::load_ancestor(Swarm& swarm, Round& round, const Key& key,
+                                      const Author& author) const {
+  Round::Settling& settling = round.settling;
+  if (const auto found = settling.ancestors.find({key, author.agent});
+      found != settling.ancestors.end())
+    return found->second;
+  // Each commit of the author cancels its load, so the wait needs an end.
+  constexpr Millis kLoadTime{10'000};
+  if (step_.now() > round.request.deadline + kLoadTime || !step_.options().has_log ||
+      swarm.ledger.history_depth(key) == 0 ||
+      settling.ancestors.size() >= limits::kRoundAncestors ||
+      settling.ancestor_bytes >= History::kBytesMax ||
+      settling.pending_ancestors == AncestorLoader::kLoadsAtOnce)
+    return nullptr;
+  const std::optional<RecordPtr> loaded = swarm.ancestors.load(key, author);
+  if (!loaded) {
+    ++settling.pending_ancestors;
+    return nullptr;
+  }
+  if (*loaded) settling.ancestor_bytes += kept_bytes(**loaded);
+  return settling.ancestors[{key, author.agent}] = *loaded;
+}
+
+void RoundService::on_ancestor_loaded() {
+  for (Round* round : rounds_.unfinished()) round->settling.pending_ancestors = 0;
+}
+
 Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit) {
   SettleContext context{swarm.ledger.state(), swarm.ledger.history(), &swarm.members,
                         &swarm.spent_offers};
   const auto settle = [&](Slice slice, const JoinedOffers* joined) {
     return rounds_.settle(round, context, slice, joined);
   };
-  if (round.settling.through.empty() && round.settling.jobs.finished.empty())
-    find_joined_offers(round);
+  if (round.settling.through.empty() && !round.settling.joined) find_joined_offers(round);
   Settlement settlement;
   context.jobs = &swarm.jobs;
+  context.load = [&](const Key& key, const Author& author) {
+    return load_ancestor(swarm, round, key, author);
+  };
   swarm.jobs.set_write(&round.settling.jobs);
   for (bool again = true; again;) {
     settlement = settle(next_slice(round), round.settling.joined.get());
-    if (!round.settling.jobs.wanted) permit = swarm.committer.admit(settlement);
+    if (!round.is_blocked()) permit = swarm.committer.admit(settlement);
     // A further pass has other inputs than the jobs had.
     swarm.jobs.set_write(nullptr);
-    if (round.settling.jobs.wanted) return settlement;
+    if (round.is_blocked()) return settlement;
     again = reopen_skipped_offers(round, settlement);
     // Only a refusal makes it worth checking the offers one by one.
     if (settlement.refused && !context.check) {
@@ -261,9 +291,11 @@ bool RoundService::settle_slice(Round& round) {
   if (round.settling.jobs.wanted) {
     step_.count("jobs");
     step_.start(round.settling.jobs.wanted);
-    return false;
   }
+  if (round.is_blocked()) return false;
   round.settling.jobs = {};
+  round.settling.ancestors.clear();
+  round.settling.ancestor_bytes = 0;
   const RightsPtr caller = caller_rights(swarm, round);
   if (round.request.dry_run) {
     add_key_reports(round, settlement, {}, swarm.filter.visible_to(*caller));
@@ -285,7 +317,8 @@ bool RoundService::settle_slice(Round& round) {
     const bool committed = versions.contains(weighed.key);
     if (committed && !weighed.park) continue;
     const RecordPtr current = swarm.ledger.find(weighed.key);
-    if (weighed.park && !swarm.committer.park_offers(round.id, weighed, current.get())) continue;
+    if (weighed.park && !swarm.committer.park_offers(round.id, settlement, weighed, current.get()))
+      continue;
     if (current && !committed) swarm.committer.record_unchanged(round.id, weighed, *current);
   }
   for (const Settlement::Weighed& weighed : settlement.weighed)

@@ -113,6 +113,7 @@ void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, R
 }
 
 RoundOutcome worst_outcome(const Round& round) {
+  if (round.asking.roster.empty()) return RoundOutcome::kNoAgents;
   // A silent member may have had an offer for any key.
   if (round.request.all && round.asking.answered < round.asking.roster.size())
     return round.asking.answered == 0 ? outcome_without_answers(round) : RoundOutcome::kPartial;

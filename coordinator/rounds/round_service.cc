@@ -31,6 +31,11 @@ Instant next_poll(const Round& round, Instant now) {
   return now + Millis{std::max(relaxed, shortest)};
 }
 
+// A large round takes longer anyway, and probing it costs more.
+Instant next_probe(const Round& round, Instant now) {
+  return now + Millis{250 + std::ssize(round.asking.roster) / 4};
+}
+
 }  // namespace
 
 void RoundService::on_sync_request(const Session& session, const SyncRequest& request) {
@@ -143,6 +148,7 @@ void RoundService::note_write() {
 
 void RoundService::sweep() {
   check_callers();
+  on_ancestor_loaded();  // the loader may have had no room
   reports_.sweep();
   rounds_.forget_decided(step_.now());
   joined_.sweep(step_.sessions());
@@ -245,6 +251,20 @@ void RoundService::poll_for_offers(Round& round) {
   round.asking.remind_at = step_.now() + Millis{(round.request.deadline - step_.now()).count / 4};
 }
 
+// The transport, also that of a relay, notices a closed connection only when it sends.
+void RoundService::probe_missing(Round& round) {
+  const Swarm& swarm = *swarms_.find(round.request.swarm);
+  const MessagePtr probe = make_message(HeartbeatAck{});
+  const std::size_t dropped = round.drop_missing([&](const AgentId& member) {
+    if (const Session* session = swarm.members.session_of(member)) step_.send(session->peer, probe);
+    return !swarm.members.is_connected(member) && !swarm.lost_agents.may_reconnect(member);
+  });
+  round.asking.probe_at = next_probe(round, step_.now());
+  if (dropped == 0) return;
+  step_.count("round_members_dropped", dropped);
+  wakes_at_once_ = true;
+}
+
 void RoundService::ask_after_wait(RoundId id) {
   // An offer that arrives just in time must leave the members time to answer. A silent one would
   // use all of it.
@@ -297,6 +317,7 @@ void RoundService::ask(Round round) {
   for (const Key& key : round.request.wanted) round.asking.keys.push_back(asked_key(swarm, key));
   const std::int64_t time = (round.request.deadline - step_.now()).count;
   round.asking.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
+  round.asking.probe_at = next_probe(round, step_.now());
   if (hidden || round.request.in_area) {
     for (const AgentId& member : round.asking.roster) ask_member(round, member);
   } else {
@@ -313,6 +334,8 @@ void RoundService::ask_pending() {
   for (const RoundId id : rounds_.due_polls(step_.now())) poll_for_offers(*rounds_.find(id));
   for (const auto& [id, member] : rounds_.reminders(step_.now()))
     ask_member(*rounds_.find(id), member);
+  wakes_at_once_ = false;
+  for (const RoundId id : rounds_.due_probes(step_.now())) probe_missing(*rounds_.find(id));
   store_schedules();
 }
 

@@ -33,6 +33,7 @@ class RoundService {
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);
   void on_job_done(const JobPtr& job);
+  void on_ancestor_loaded();
   // The session no longer waits for that round, or with request 0 for any.
   void withdraw(const Session& session, RequestId request);
   void on_bye(const Session& session);
@@ -50,6 +51,7 @@ class RoundService {
   // Large rounds give way to recent writers.
   void note_write();
   [[nodiscard]] Instant next_wake() const {
+    if (wakes_at_once_) return step_.now();
     return std::min(rounds_.next_wake(step_.now()), scheduler_.next_wake());
   }
   [[nodiscard]] const Rounds& rounds() const { return rounds_; }
@@ -69,6 +71,8 @@ class RoundService {
   void ask_member(const Round& round, const AgentId& member);
   // Adds the members that the round concerns and that are not in its roster yet.
   void extend_roster(const Swarm& swarm, Round& round);
+  // Probes the connections of the silent members, and stops waiting for those that have gone.
+  void probe_missing(Round& round);
   // Asks new members, and again those that have not offered.
   void poll_for_offers(Round& round);
   // Asks everybody again, because answers may have become outdated during the wait.
@@ -91,8 +95,11 @@ class RoundService {
   // Sets Round::joined, and stores it for the next round over the same keys.
   void find_joined_offers(Round& round);
   void keep_joined_offers(Round& round);
+  // Returns null if the log lacks it, or if the round must wait for it.
+  [[nodiscard]] RecordPtr load_ancestor(Swarm& swarm, Round& round, const Key& key,
+                                        const Author& author) const;
   // Decides the round's next keys, and passes their values through the commit gate. Discard the
-  // result if the round then waits for a job.
+  // result if the round is then blocked.
   [[nodiscard]] Settlement decide_slice(Swarm& swarm, Round& round, Permit& permit);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);
@@ -118,6 +125,7 @@ class RoundService {
   StepContext& step_;
   Instant busy_until_;
   bool group_has_writes_ = false;
+  bool wakes_at_once_ = false;  // a round has stopped waiting for a member
   AccessControl& access_;
   SwarmMap& swarms_;
   AnswerIntake intake_;  // must outlive the next two

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "base/limits.h"
-#include "coordinator/offers/offer_bases.h"
 #include "coordinator/offers/share_handover.h"
 #include "coordinator/rounds/round_keys.h"
 #include "coordinator/rounds/round_survey.h"
@@ -29,12 +29,12 @@ Revision asked_version(const Round& round, const Record* present, Revision floor
 }
 
 // Of the key that was settled last.
-std::map<AgentId, RecordPtr> earlier_offers(const Settlement& settlement, const Key& key) {
-  std::map<AgentId, RecordPtr> earlier;
-  if (settlement.weighed.empty()) return earlier;
+std::map<AgentId, RoundInput> merged_offers(const Settlement& settlement, const Key& key) {
+  std::map<AgentId, RoundInput> merged;
+  if (settlement.weighed.empty()) return merged;
   if (const Settlement::Weighed& last = settlement.weighed.back(); last.key == key && last.merges)
-    for (const RoundInput& input : last.inputs) earlier.emplace(input.agent, input.earlier_offer);
-  return earlier;
+    for (const RoundInput& input : last.inputs) merged.emplace(input.agent, input);
+  return merged;
 }
 
 // An offer can be spent after its answer has arrived: by its author's write, or by another round's
@@ -113,7 +113,7 @@ bool Settlement::includes_offers(const Named& key) const {
 std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   std::vector<RoundId> over;
   for (auto& [id, round] : open_) {
-    if (round.request.swarm != state.id() || round.settling.jobs.wanted) continue;
+    if (round.request.swarm != state.id() || round.is_blocked()) continue;
     if (round.lacks_offers() && now < round.request.deadline) continue;
     if (!round.is_settling() && now >= round.request.deadline)
       round.phase = Round::Phase::kSettlingLate;
@@ -190,7 +190,7 @@ Settlement Rounds::settle(const Round& round, const SettleContext& context, Slic
     if (!moved && round.asking.answered < round.asking.roster.size() &&
         policies_.of(key.value()).amend_millis > 0)
       settlement.amendable.push_back(
-          {key, asked.version, present, {}, {}, {}, earlier_offers(settlement, key)});
+          {key, asked.version, present, {}, {}, {}, merged_offers(settlement, key)});
   };
   const Key* key = keys.next();
   for (; key != nullptr && settlement.named.size() < slice.keys && offers < slice.offers &&
@@ -214,16 +214,18 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   q.deletions_known = true;
   if (context.check) q.check = std::bind_front(context.check, key);
   Settlement::Named& named = asked.named;
+  resolve_offer_bases({key, present, survey.round().asking.hlc, history, context.state.row(),
+                       context.load, asked.amended != nullptr},
+                      named.words, q);
+  if (survey.round().settling.pending_ancestors > 0) return;
+  for (RoundInput& input :
+       asked.amended != nullptr ? std::span(q.answers) : std::span<RoundInput>())
+    if (const auto first = asked.amended->merged.find(input.agent);
+        first != asked.amended->merged.end())
+      input = first->second;
   if (context.spent != nullptr) leave_out_spent(survey.round(), *context.spent, named, q);
-  resolve_offer_bases(key, named.words, survey.round().asking.hlc, history, context.state.row(), q);
   for (std::size_t i = 0; i < named.words.size(); ++i)
     if (q.answers[i].kind != named.words[i].entry->answer->kind) named.left_out.push_back(i);
-  if (asked.amended != nullptr) {
-    const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
-    for (RoundInput& input : q.answers)
-      if (const auto found = earlier.find(input.agent); found != earlier.end())
-        input.earlier_offer = found->second;
-  }
   RoundDecision decision = context.jobs != nullptr ? context.jobs->decide(key, q) : decide(q);
   ShareHandover handover;
   if (context.members != nullptr)
@@ -289,6 +291,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
     weighed.repeated = std::move(decision.repeated);
     weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
     weighed.disputed = std::move(decision.disputed);
+    weighed.order = std::move(decision.order);
     for (std::size_t i = 0; weighed.park && i < weighed.inputs.size(); ++i)
       if (weighed.parks(i)) named.parked.push_back(i);
     weighed.merges = q.policy->uses(Strategy::kMerge);

@@ -47,7 +47,7 @@ bool overlap(const Round::Request& a, const Round::Request& b) {
 
 }  // namespace
 
-Status Rounds::add(Round round, std::size_t each_max) {
+Status Rounds::add(Round& round, std::size_t each_max) {
   if (each_max > 0 && !round.request.asker.empty()) {
     std::size_t own = 0;
     Instant first_over = Instant::never();
@@ -194,6 +194,13 @@ std::vector<RoundId> Rounds::due_polls(Instant now) const {
   return due;
 }
 
+std::vector<RoundId> Rounds::due_probes(Instant now) const {
+  std::vector<RoundId> due;
+  for (const auto& [id, round] : open_)
+    if (!round.is_settling() && round.asking.probe_at <= now) due.push_back(id);
+  return due;
+}
+
 std::vector<RoundId> Rounds::done_waiting() const {
   std::vector<RoundId> done;
   for (const auto& [id, round] : open_)
@@ -254,7 +261,9 @@ Instant Rounds::next_wake(Instant now) const {
     if (round.request.poll_at > now) next = std::min(next, *round.request.poll_at);
   }
   for (const auto& [id, round] : open_) {
-    if (round.settling.jobs.wanted) continue;
+    if (round.is_blocked()) continue;
+    if (round.asking.answered < round.asking.roster.size())
+      next = std::min(next, round.asking.probe_at);
     next = std::min(next, round.is_settling() ? now : round.request.deadline);
     if (const auto& last = round.asking.unsettled; last && last->recount_at > now)
       next = std::min(next, last->recount_at);

@@ -12,10 +12,11 @@
 // came after the asking, as what they wrote before the first; an answer that comes between them is
 // heard after the last, as one that is late.
 //
-// The roster is fixed when the round is asked: see Members::roster(). Each member counts once, by
-// its first answer. One that is silent at a quarter of the time is asked once more by ROUTER, and
-// one that was awaited when it attaches. Rounds are not stored: after a restart the caller asks
-// again, and gets the stored report if the round had committed (see RecentReports).
+// The roster is that of Members::roster() when the round is asked, without those whose connection
+// turns out to be closed. Each member counts once, by its first answer. One that is silent at a
+// quarter of the time is asked once more by ROUTER, and one that was awaited when it attaches.
+// Rounds are not stored: after a restart the caller asks again, and gets the stored report if the
+// round had committed (see RecentReports).
 //
 // A round with `min_offers` is the exception. Until that many members have usable offers, it polls:
 // new members join its roster, and those without an offer are asked again. A later answer replaces
@@ -42,6 +43,7 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/offers/offer_bases.h"
 #include "coordinator/rounds/round.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
@@ -92,7 +94,8 @@ struct Settlement {
     MergeStatePtr merge_state;
     Revision merged_at;
     std::vector<std::size_t> disputed;  // see RoundDecision
-    std::vector<RecordPtr> before;      // if it merges: the kept versions before the commit
+    std::vector<std::size_t> order;
+    std::vector<RecordPtr> before;  // if it merges: the kept versions before the commit
 
     [[nodiscard]] bool parks(std::size_t input) const;
   };
@@ -106,6 +109,7 @@ struct Settlement {
     std::vector<std::size_t> left_out = {};  // offers that are spent, and reports that are outdated
     std::vector<std::size_t> merged = {};    // see RoundDecision
     std::vector<std::size_t> parked = {};
+    std::vector<std::size_t> without_room = {};  // in the conflict, so they keep standing
   };
   std::vector<Named> named;  // sorted
   std::map<Key, std::vector<UnusedOffer>> unused;
@@ -130,6 +134,7 @@ struct SettleContext {
   // See RoundQuestion::check.
   std::function<std::optional<ValueRefusal>(const Key&, const Value&)> check = {};
   coord::WriteJobs* jobs = nullptr;  // null: every merge runs inline
+  LoadVersion load = {};
 };
 
 // How much of a round is settled in one commit. It ends with the key that reaches either number.
@@ -142,8 +147,9 @@ class Rounds {
  public:
   explicit Rounds(const Policies& policies) : policies_(policies) {}
 
-  // Refuses when too many wait, or `each_max` of that asker are not over; 0: any number.
-  [[nodiscard]] Status add(Round round, std::size_t each_max = 0);
+  // Takes the round, or refuses when too many wait, or `each_max` of that asker are not over; 0:
+  // any number.
+  [[nodiscard]] Status add(Round& round, std::size_t each_max = 0);
   // The open rounds and those that wait to be asked, of all swarms.
   [[nodiscard]] std::vector<Round*> unfinished();
   // Ends those of these rounds that have decided nothing yet, and returns their number.
@@ -156,6 +162,8 @@ class Rounds {
   void defer(Round round);
   // Open rounds that lack offers and are due to poll.
   [[nodiscard]] std::vector<RoundId> due_polls(Instant now) const;
+  // Open rounds whose silent members are due to be probed.
+  [[nodiscard]] std::vector<RoundId> due_probes(Instant now) const;
   // Open rounds that have waited and now have enough offers.
   [[nodiscard]] std::vector<RoundId> done_waiting() const;
   // REQUIRES: round.asking.keys, roster and id are set.

@@ -13,9 +13,7 @@ namespace {
 
 constexpr std::size_t kLoadsKept = 256;
 constexpr std::size_t kLoadedBytes = std::size_t{64} << 20;
-// All ancestors of one mutation must be held at once, or it would be resent forever.
-constexpr std::size_t kLoadsPerMutation = 32;
-static_assert(kLoadsPerMutation * limits::kValueBytes < kLoadedBytes);
+static_assert(AncestorLoader::kLoadsAtOnce * limits::kValueBytes < kLoadedBytes);
 constexpr Millis kLoadGrace{2'000};
 // Long enough for a resend over a slow link.
 constexpr Millis kLoadLifetime{5 * 60 * 1000};
@@ -25,11 +23,9 @@ constexpr Millis kLoadLifetime{5 * 60 * 1000};
 bool AncestorLoader::prepare(const Entry& entry, const Author& author, std::size_t& needed) {
   const bool has_base = author.seen || std::holds_alternative<ExpectUnchanged>(entry.expect);
   if (!step_.options().has_log || !has_base || !lacks_ancestor(entry, author) ||
-      ++needed > kLoadsPerMutation)
+      ++needed > kLoadsAtOnce)
     return true;
-  const Load* const load = find_load(entry.key, author);
-  if (load == nullptr && has_room()) request(entry.key, author);
-  return load != nullptr && load->done;
+  return load(entry.key, author).has_value();
 }
 
 // Evicting a load before its writer has resent would make every writer repeat its scan.
@@ -85,27 +81,26 @@ void AncestorLoader::on_loaded(const AncestorLoaded& loaded) {
   for (; bytes > kLoadedBytes; loads_.pop_front()) bytes -= size(loads_.front());
 }
 
-RecordPtr AncestorLoader::find(const Entry& entry, const Record* current,
+RecordPtr AncestorLoader::find(const Entry& entry, const RecordPtr& current,
                                const Author& author) const {
-  const Key& key = entry.key;
-  if (current == nullptr || !current->live()) return nullptr;
-  const bool is_crdt = register_in(current) == nullptr;
-  RecordPtr known = is_crdt ? nullptr : ledger_.history().known_to(key, author);
-  if (const Load* load = known ? nullptr : find_load(key, author);
-      load != nullptr && load->query().only_own == is_crdt)
-    known = load->record;
-  // The writer has not seen what a round made of its offer, so its value starts from that offer.
-  if (entry.base.after_offer != Hlc{}) {
-    const History& history = ledger_.history();
-    const Revision seen = std::max(author.seen, known ? known->version : Revision());
-    if (RecordPtr offered = history.offered(key, author.agent); offered && offered->version > seen)
-      known = std::move(offered);
-    else if (!is_crdt && !author.own(current->writer))
-      known = history.ancestor_after_eviction(key, author.agent, seen, *current).value_or(known);
-  }
-  if (!known || is_crdt || current->version <= author.seen || author.own(current->writer))
-    return known;
-  return ledger_.history().with_own_patches(key, std::move(known), *current, author);
+  if (!current || !current->live()) return nullptr;
+  const bool is_crdt = register_in(current.get()) == nullptr;
+  const auto loaded = [&] {
+    const Load* const load = find_load(entry.key, author);
+    return load != nullptr && load->query().only_own == is_crdt ? load->record : nullptr;
+  };
+  if (is_crdt) return loaded();
+  if (current->version <= author.seen || author.own(current->writer))
+    return ledger_.history().known_to(entry.key, author);
+  using enum Base::Offered;
+  return ledger_.history().ancestor(
+      entry.key, current, {author, entry.base.after_offer != Hlc{} ? kIfNewer : kNo}, loaded);
+}
+
+std::optional<RecordPtr> AncestorLoader::load(const Key& key, const Author& author) {
+  const Load* const found = find_load(key, author);
+  if (found == nullptr && has_room()) request(key, author);
+  return found != nullptr && found->done ? std::optional(found->record) : std::nullopt;
 }
 
 const AncestorLoader::Load* AncestorLoader::find_load(const Key& key, const Author& author) const {

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <optional>
 
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
@@ -18,16 +19,22 @@ namespace waggle::coord {
 
 class AncestorLoader final : public SwarmService {
  public:
+  // All ancestors of one mutation must be held at once, or it would be resent forever.
+  static constexpr std::size_t kLoadsAtOnce = 32;
+
   AncestorLoader(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
 
   // Requests the entry's ancestor from the log if it needs one. Returns false while that is
   // pending. `needed` counts the loads of one mutation.
   [[nodiscard]] bool prepare(const Entry& entry, const Author& author, std::size_t& needed);
+  // The version of a register that the author knew, or null if the log lacks it. Empty while it is
+  // being read; ask again after on_loaded().
+  [[nodiscard]] std::optional<RecordPtr> load(const Key& key, const Author& author);
   // False while a new load would have to wait.
   [[nodiscard]] bool has_room() const;
   void on_loaded(const AncestorLoaded& loaded);
   // Returns null if the ancestor is neither kept nor loaded.
-  [[nodiscard]] RecordPtr find(const Entry& entry, const Record* current,
+  [[nodiscard]] RecordPtr find(const Entry& entry, const RecordPtr& current,
                                const Author& author) const;
 
   void on_commit(const Commit& commit) override;

@@ -37,6 +37,11 @@ std::size_t merge_work(const Record* ancestor, const Record* current, const Auth
   return kMergeWorkPerByte * (size_of(*ancestor->value) + size_of(*current->value));
 }
 
+// False if the mutation's context says all that the writer knew of this key.
+bool has_own_base(const Entry& entry) {
+  return entry.seen || entry.base.after_offer != Hlc{};
+}
+
 constexpr const char* kPatchRule = "patch";
 constexpr const char* kFieldRule = "field(lww)";
 
@@ -91,8 +96,9 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
   Key overtaken;
   std::vector<const Entry*> unchanged;
   for (const Entry& entry : mutation.entries) {
-    ResolvedEntry item = entry.seen ? resolve(mutation, index++, author_of(mutation, entry, author))
-                                    : resolve(mutation, index++, author);
+    ResolvedEntry item = has_own_base(entry)
+                             ? resolve(mutation, index++, author_of(mutation, entry, author))
+                             : resolve(mutation, index++, author);
     if (jobs_.must_wait()) return {};
     const Verdict& verdict = item.verdict;
     if (verdict.kind == Verdict::Kind::kPark) return park(mutation, item, author);
@@ -127,8 +133,9 @@ std::optional<Outcome> KeyWriter::load_ancestors(const Session& session, const M
   bool ready = true;
   std::size_t needed = 0;
   for (const Entry& entry : mutation.entries)
-    ready &= entry.seen ? ancestors_.prepare(entry, author_of(mutation, entry, author), needed)
-                        : ancestors_.prepare(entry, author, needed);
+    ready &= has_own_base(entry)
+                 ? ancestors_.prepare(entry, author_of(mutation, entry, author), needed)
+                 : ancestors_.prepare(entry, author, needed);
   if (ready) return std::nullopt;
   Outcome resend = reject(Reason::kBaseLost, {}, "loading the merge ancestor; resend");
   // After a gap, a client would send the write under a new number, and could commit it twice.
@@ -170,6 +177,10 @@ std::optional<Outcome> KeyWriter::check_parkable(const Mutation& mutation) const
 
 Author KeyWriter::author_of(const Mutation& mutation, const Entry& entry, Author author) const {
   author.seen = ledger_.local_revision({mutation.context.epoch, revision_seen(mutation, entry)});
+  // The writer may not have heard yet that its offer was taken.
+  if (const RecordPtr current = entry.base.after_offer != Hlc{} ? ledger_.find(entry.key) : nullptr;
+      current && ledger_.history().follows_own_offer(entry.key, *current, author.agent))
+    author.seen = std::max(author.seen, current->version);
   return author;
 }
 
@@ -194,7 +205,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   // So does an operation on the JSON in a register.
   if (register_in(item.current.get()) && !is_one_of<PutOp, DeleteOp>(entry.op))
     scanned_bytes_ += size_of(*item.current->value);
-  item.ancestor = ancestors_.find(entry, item.current.get(), author);
+  item.ancestor = ancestors_.find(entry, item.current, author);
   scanned_bytes_ += merge_work(item.ancestor.get(), item.current.get(), author);
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
   const Standing standing{item.current.get(),

@@ -35,6 +35,15 @@ std::optional<AgentCondition> LostAgents::find(const AgentId& agent) const {
   return found == lost_.end() ? std::nullopt : condition_of(found->second);
 }
 
+bool LostAgents::may_reconnect(const AgentId& agent) const {
+  constexpr Millis kReconnectTime{2'000};
+  const auto found = lost_.find(agent);
+  if (found == lost_.end()) return false;
+  // A heartbeat that is overdue shows that the connection closed before that was noticed.
+  const Instant due = found->second.last.heard + Millis{step_.options().beat.interval_millis};
+  return step_.now() < std::min(found->second.at, due) + kReconnectTime;
+}
+
 AgentTotals LostAgents::totals() const {
   if (step_.now() < next_count_) return totals_;
   const std::vector<const Session*> sessions = step_.sessions().of_swarm(swarm_);

@@ -44,6 +44,8 @@ class LostAgents final : public SwarmService {
   // have been silent, but a lost agent is never healthy.
   [[nodiscard]] std::vector<AgentCondition> with_connected() const;
   [[nodiscard]] std::optional<AgentCondition> find(const AgentId& agent) const;
+  // True for a moment after a healthy agent has lost its connection.
+  [[nodiscard]] bool may_reconnect(const AgentId& agent) const;
   // A count is reused for a second per 20,000 agents, which bounds the cost of polling it.
   [[nodiscard]] AgentTotals totals() const;
 

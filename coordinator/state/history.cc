@@ -69,9 +69,36 @@ std::optional<RecordPtr> History::ancestor_after_eviction(const Key& key, const 
   const auto by_other = [&](const Record& one) { return one.writer.agent != agent; };
   const RecordPtr last =
       by_other(current) ? std::make_shared<const Record>(current) : chains_.newest(key, by_other);
-  if (!last || last->writer.agent.value() != kCoordinatorName) return RecordPtr();
-  const auto winner = last->metadata.find(kOfferedBy);
-  return winner != last->metadata.end() && winner->second == agent.value() ? last : nullptr;
+  return last && is_won_by(*last, agent) ? last : nullptr;
+}
+
+bool History::follows_own_offer(const Key& key, const Record& current, const AgentId& agent) const {
+  if (!is_won_by(current, agent)) return false;
+  const RecordPtr offer = offered(key, agent);
+  return !offer || (!next_write(*offer) && !offer->writer.seq);
+}
+
+RecordPtr History::ancestor(const Key& key, const RecordPtr& current, const Base& base,
+                            const std::function<RecordPtr()>& load) const {
+  const Author& author = base.author;
+  const bool informed = current->version <= author.seen || author.own(current->writer);
+  RecordPtr known = informed ? current : known_to(key, author);
+  if (base.offered != Base::Offered::kNo) {
+    const bool always = base.offered == Base::Offered::kAlways;
+    const Revision seen = always ? Revision() : author.seen;
+    const Revision written = always || !known ? Revision() : known->version;
+    // An offer that changed nothing has the version of the write before it.
+    if (RecordPtr offer = offered(key, author.agent);
+        offer && offer->version > seen && offer->version >= written) {
+      known = std::move(offer);
+    } else if (auto left =
+                   ancestor_after_eviction(key, author.agent, std::max(seen, written), *current)) {
+      if (!*left) return nullptr;
+      known = *std::move(left);
+    }
+  }
+  if (!known) known = load();
+  return known ? with_own_patches(key, std::move(known), *current, author) : nullptr;
 }
 
 void History::add_offer(const Key& key, const Offer& offer, const std::shared_ptr<Record>& offered,

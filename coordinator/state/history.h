@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -20,6 +21,21 @@
 #include "protocol/row.h"
 
 namespace waggle {
+
+// What the author of a put or an offer knew of its key. Its value is merged from the ancestor:
+//
+//   the author last        | ancestor
+//   read the key           | that version
+//   put it                 | the value that it put, even if that was merged
+//   offered or reported it | the value that the round weighed
+//   patched it             | the ancestor before that, with the patch
+//   did none of these      | the version in its replica
+struct Base {
+  // Whether the author's last weighed offer is the ancestor.
+  enum class Offered : std::uint8_t { kNo, kIfNewer, kAlways };
+  Author author;
+  Offered offered = Offered::kNo;
+};
 
 class History {
  public:
@@ -47,12 +63,28 @@ class History {
   // when they leave the history, and its `writer` then names the last of them.
   void set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
   [[nodiscard]] RecordPtr offered(const Key& key, const AgentId& agent) const;
+  // The agent's last report that a round has weighed, as its handler gave it.
+  void set_reported(const Key& key, const RecordPtr& reported, std::vector<Row>& rows) {
+    tell(rows);
+    offers_.set_report(key, reported, rows);
+  }
+  [[nodiscard]] RecordPtr reported(const Key& key, const AgentId& agent) const {
+    return offers_.find_report(key, agent);
+  }
   // set_offered() with the patches that the agent made between the offer and its round. `before`
   // holds the versions that were kept before the round's commit.
   void add_offer(const Key& key, const Offer& offer, const std::shared_ptr<Record>& offered,
                  const Versions& before, std::vector<Row>& rows);
   // Whether the byte bound has dropped a version since the last call.
   [[nodiscard]] bool take_overflow() { return std::exchange(overflowed_, false); }
+  // True if the agent's offer has won the current version, unless it has patched that offer since.
+  [[nodiscard]] bool follows_own_offer(const Key& key, const Record& current,
+                                       const AgentId& agent) const;
+  // Null if it is lost. `load` finds a version that has left the history, or returns null.
+  // REQUIRES: `current` is a register.
+  [[nodiscard]] RecordPtr ancestor(const Key& key, const RecordPtr& current, const Base& base,
+                                   const std::function<RecordPtr()>& load) const;
+
   // Empty unless the agent's last offer may be newer than `known` and was evicted. The ancestor is
   // then the version that the offer became, or null if another agent has changed the key.
   [[nodiscard]] std::optional<RecordPtr> ancestor_after_eviction(const Key& key,

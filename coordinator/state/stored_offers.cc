@@ -14,9 +14,10 @@ constexpr const char* kNextWrite = "next_write";   // in the metadata of an offe
 // An offer is stored like a merged write of an agent that cannot exist, so that the row is valid
 // and has no effect in versions that keep no offers.
 constexpr std::string_view kOfferWriterPrefix = "~offer.";
+constexpr std::string_view kReportWriterPrefix = "~report.";
 
-AgentId offer_writer(const AgentId& agent) {
-  return AgentId(std::string(kOfferWriterPrefix) + to_hex(hash128(agent.value())));
+AgentId offer_writer(const AgentId& agent, std::string_view prefix = kOfferWriterPrefix) {
+  return AgentId(std::string(prefix) + to_hex(hash128(agent.value())));
 }
 
 // One record for each key lists the agents whose offers were evicted. Short tags bound its size.
@@ -35,10 +36,10 @@ bool any_record(const Record& /*record*/) {
   return true;
 }
 
-RecordPtr to_stored_offer(const Record& offered) {
+RecordPtr to_stored_offer(const Record& offered, const AgentId& writer) {
   auto stored = std::make_shared<Record>(offered);
   stored->metadata[kOfferedBy] = offered.writer.agent.value();
-  stored->writer.agent = offer_writer(offered.writer.agent);
+  stored->writer.agent = writer;
   return stored;
 }
 
@@ -100,6 +101,8 @@ std::shared_ptr<Record> with_change(const Record& known, const Record& from, con
 bool StoredOffers::restore(const HistoryRow& row, std::vector<VersionChains::Dropped>& dropped) {
   if (row.record->writer.agent.value().starts_with(kOfferWriterPrefix))
     offers_.add(row.key, from_stored_offer(*row.record), kept_bytes(*row.record), 1, dropped);
+  else if (row.record->writer.agent.value().starts_with(kReportWriterPrefix))
+    reports_.add(row.key, from_stored_offer(*row.record), kept_bytes(*row.record), 1, dropped);
   else if (row.record->writer.agent.value() == kEvictedWriter)
     evicted_.add(row.key, row.record, kept_bytes(*row.record), 1, dropped);
   else
@@ -108,16 +111,25 @@ bool StoredOffers::restore(const HistoryRow& row, std::vector<VersionChains::Dro
 }
 
 void StoredOffers::set(const Key& key, const RecordPtr& offered, std::vector<Row>& rows) {
-  const Key place = place_of_written(key, offer_writer(offered->writer.agent));
+  replace(offers_, key, offer_writer(offered->writer.agent), offered, rows);
+}
+
+void StoredOffers::set_report(const Key& key, const RecordPtr& reported, std::vector<Row>& rows) {
+  replace(reports_, key, offer_writer(reported->writer.agent, kReportWriterPrefix), reported, rows);
+}
+
+void StoredOffers::replace(VersionChains& kept, const Key& key, const AgentId& writer,
+                           const RecordPtr& record, std::vector<Row>& rows) {
+  const Key place = place_of_written(key, writer);
   std::vector<VersionChains::Dropped> dropped;
-  offers_.forget(place, dropped);
-  offers_.add(place, offered, kept_bytes(*offered), 1, dropped);
+  kept.forget(place, dropped);
+  kept.add(place, record, kept_bytes(*record), 1, dropped);
   // The previous row goes first, because it may have the same version.
   for (const VersionChains::Dropped& one : dropped) {
     rows.emplace_back(HistoryRow{swarm_, one.key, one.version, nullptr});
-    if (one.key != place) note_eviction(one, rows);
+    if (one.key != place && &kept == &offers_) note_eviction(one, rows);
   }
-  rows.emplace_back(HistoryRow{swarm_, place, offered->version, to_stored_offer(*offered)});
+  rows.emplace_back(HistoryRow{swarm_, place, record->version, to_stored_offer(*record, writer)});
 }
 
 void StoredOffers::note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows) {
@@ -141,6 +153,7 @@ void StoredOffers::note_eviction(const VersionChains::Dropped& offer, std::vecto
 void StoredOffers::forget_all(std::string_view prefix,
                               std::vector<VersionChains::Dropped>& dropped) {
   offers_.forget_all(prefix, dropped);
+  reports_.forget_all(prefix, dropped);
   evicted_.forget_all(prefix, dropped);
 }
 
@@ -170,6 +183,11 @@ void StoredOffers::fold(const Key& key, const Versions& versions, std::size_t le
 
 RecordPtr StoredOffers::find(const Key& key, const AgentId& agent) const {
   return offers_.newest(place_of_written(key, offer_writer(agent)), any_record);
+}
+
+RecordPtr StoredOffers::find_report(const Key& key, const AgentId& agent) const {
+  return reports_.newest(place_of_written(key, offer_writer(agent, kReportWriterPrefix)),
+                         any_record);
 }
 
 Revision StoredOffers::evicted(const Key& key, const AgentId& agent) const {

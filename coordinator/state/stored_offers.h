@@ -1,7 +1,7 @@
 #pragma once
 
-// The part of the history that holds each agent's last offer for a key. It has its own bound, so
-// that many offers do not push out the versions.
+// The part of the history that holds each agent's last offer and report for a key. They have their
+// own bounds, so that many offers do not push out the versions.
 
 #include <vector>
 
@@ -15,11 +15,12 @@ using Versions = std::vector<RecordPtr>;  // of one key, newest first and withou
 class StoredOffers {
  public:
   StoredOffers(SwarmId swarm, std::size_t bytes_max)
-      : swarm_(std::move(swarm)), offers_(bytes_max) {}
+      : swarm_(std::move(swarm)), offers_(bytes_max), reports_(bytes_max) {}
 
   // Returns false if the row belongs to another part of the history.
   [[nodiscard]] bool restore(const HistoryRow& row, std::vector<VersionChains::Dropped>& dropped);
   void set(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
+  void set_report(const Key& key, const RecordPtr& reported, std::vector<Row>& rows);
   void forget_all(std::string_view prefix, std::vector<VersionChains::Dropped>& dropped);
   // The byte bound drops versions without a fold(), so an offer names the next one that it needs.
   void note_write(const Key& key, const Record& written, std::vector<Row>& rows);
@@ -27,15 +28,21 @@ class StoredOffers {
   void fold(const Key& key, const Versions& versions, std::size_t leaving, std::vector<Row>& rows);
 
   [[nodiscard]] RecordPtr find(const Key& key, const AgentId& agent) const;
+  [[nodiscard]] RecordPtr find_report(const Key& key, const AgentId& agent) const;
   // If the agent's last offer was evicted: at least its version. Otherwise almost always 0.
   [[nodiscard]] Revision evicted(const Key& key, const AgentId& agent) const;
-  [[nodiscard]] bool empty() const { return offers_.bytes() + evicted_.bytes() == 0; }
+  [[nodiscard]] bool empty() const {
+    return offers_.bytes() + reports_.bytes() + evicted_.bytes() == 0;
+  }
 
  private:
+  void replace(VersionChains& kept, const Key& key, const AgentId& writer, const RecordPtr& record,
+               std::vector<Row>& rows);
   void note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows);
 
   const SwarmId swarm_;
   VersionChains offers_;
+  VersionChains reports_;
   VersionChains evicted_{SIZE_MAX};  // at most one record for each live key
 };
 

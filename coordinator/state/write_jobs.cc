@@ -50,7 +50,7 @@ class DecideJob final : public Job {
     question_.history = [this](Revision version) { return ancestors_[version]; };
   }
 
-  // The offered values of a round that is over do not change, but their bases can.
+  // The bases of the offers can change meanwhile, and with them what a report asserts.
   [[nodiscard]] bool matches(const Key& key, const RoundQuestion& question) const {
     const Record* const now = question.present;
     const auto same_record = [](const RecordPtr& a, const RecordPtr& b) {
@@ -59,6 +59,7 @@ class DecideJob final : public Job {
     const auto same_basis = [&](const RoundInput& given, const RoundInput& used) {
       const Revision basis = used.offer.based_on;
       return given.kind == used.kind && given.offer.based_on == basis &&
+             given.offer.value == used.offer.value &&
              same_record(given.earlier_offer, used.earlier_offer) &&
              same_record(question.history(basis), ancestors_.at(basis));
     };

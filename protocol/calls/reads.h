@@ -48,6 +48,7 @@ struct ReceivedCommand {
     bool own = false;     // an earlier membership put or deleted this version
     bool in_transit = false;  // the application may have made its next calls before it got this
     std::vector<std::string> field{};  // it has got only this field
+    bool if_newer = false;  // a handler has got it, which may lag behind the application's reads
   };
   std::vector<Item> items;
   Cursor committed{};  // the last commit of a call that bypassed the outbox; a restore can lose it

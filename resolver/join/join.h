@@ -22,6 +22,7 @@ struct RoundInput {
   RecordPtr earlier_offer = {};
   // The key was deleted, possibly after the offer was made, and has no tombstone any more.
   bool may_predate_deletion = false;
+  bool is_report = false;  // of a handler
 };
 
 // The totals for a counter that are lower than the same agents' previous ones.

@@ -118,7 +118,7 @@ class Offers(RoundCase):
                          [("b", "type_mismatch")])
         self.assertEqual((key["outcome"], self.value("n")), ("rejected", 3))
         self.assertEqual(self.agents[1].wait_for("offer_settled")["reason"], "type_mismatch")
-        self.assertEqual(self.sync("merge/k", 1, 2, code=4)["keys"][0]["unused"], 2)
+        self.assertEqual(self.sync("merge/k", 1, 2, code=4)["keys"][0]["unused"], 1)
         self.offer(self.agents[0], "k", 1, timestamp="2999-01-01T00:00:00Z")
         self.assertIn("k: offer from a not used (clock_ahead)", self.expect(4, "sync", "*").stdout)
 

@@ -92,7 +92,8 @@ class Outcomes(OfferCase):
     def test_each_outcome_has_its_name(self):
         for key, theirs, expected in (("merge-lww/1", {"ui": "bob"}, ["merged", "merged"]),
                                       ("merge-lww/2", {"api": "bob"}, ["lost", "taken"]),
-                                      ("merge/1", {"api": "bob"}, ["refused", "refused"]),
+                                      ("merge/1", {"api": "bob"}, ["taken", "lost"]),
+                                      ("vector/1", {"api": "bob"}, ["taken", "refused"]),
                                       ("manual/1", {"api": "bob"}, ["parked", "parked"])):
             self.put(key, TODO)
             self.offer(self.ada, key, api="ada")
@@ -267,13 +268,13 @@ class Offers(OfferCase):
                 self.assertEqual(self.value(key), {**TODO, "ui": ui})
             self.assert_receipts_hold(key)
 
-    def test_a_winning_offer_that_is_made_again_is_concurrent_with_a_rival_under_vector(self):
+    def test_a_winning_offer_that_is_made_again_loses_to_an_earlier_rival_under_vector(self):
         self.read("vector")
         self.assertEqual(self.offer("vector", "oak"), "resolved")
         eve = self.attached_agent("eve")
         self.call(eve, "delta")
         self.call(eve, "offer", key="vector", value="barn")
-        self.assertEqual((self.offer("vector", "oak"), self.value("vector")), ("rejected", "oak"))
+        self.assertEqual((self.offer("vector", "oak"), self.value("vector")), ("resolved", "barn"))
 
     def test_an_offer_is_merged_from_an_own_write_that_was_merged(self):
         self.read("merge")
@@ -419,6 +420,14 @@ class Writes(OfferCase):
             self.assertEqual(self.value("merge"), {"api": api, "ui": "todo", "docs": "done"})
 
     def test_a_refused_put_behind_a_patch_does_not_count_as_received(self):
+        self.check_refused_put_behind_a_patch()
+
+    def test_a_data_directory_does_not_remember_such_a_put_either(self):
+        self.bob = self.attached_agent("durable", "--data", "durable")
+        self.call(self.bob, "delta")
+        self.check_refused_put_behind_a_patch()
+
+    def check_refused_put_behind_a_patch(self):
         self.coordinator.signal(signal.SIGSTOP)
         self.bob.send({"op": "patch", "key": "keep", "patch": {"ui": "done"}, "id": "patch"},
                       {"op": "put", "key": "keep", "value": TODO, "if_absent": True, "id": "put"})
@@ -513,7 +522,7 @@ class Reports(OfferCase):
             self.assertEqual(self.sync(key), "resolved")
             ada.wait_for("offer_settled", key=key)
             deleted = self.json("state", "rm", key)["revision"]
-            self.assertEqual(self.sync(key), "rejected")
+            self.assertEqual(self.sync(key), "unchanged")
             self.assertEqual(self.json("state", "ls", key)["records"], [])
             self.call(bob, "get", key=key, at_least=deleted)
             self.call(bob, "offer", key=key, value="barn")
@@ -527,7 +536,7 @@ class Reports(OfferCase):
         self.assertEqual([self.sync("vector"), self.sync("vector")], ["resolved", "unchanged"])
         self.put("vector", "barn")
         self.call(ada, "delta")
-        self.assertEqual((self.sync("vector"), self.value("vector")), ("rejected", "barn"))
+        self.assertEqual((self.sync("vector"), self.value("vector")), ("unchanged", "barn"))
 
 
 if __name__ == "__main__":

@@ -92,8 +92,9 @@ class BadOffers(RoundCase):
             agents[0].ask(op="put", key=key, value=start)
             self.offer(agents, key, [start | dict([change]) for change in order])
             report = agents[0].ask(op="sync", keys=[key])
-            self.assertEqual(report["outcome"], "rejected" if prefix == "doc" else "parked")
-            self.assertEqual(agents[0].ask(op="get", key=key)["value"], {"x": 0, "y": 1}, order)
+            self.assertEqual(report["outcome"], "resolved" if prefix == "doc" else "parked")
+            self.assertIn(agents[0].ask(op="get", key=key)["value"],
+                          [{"x": 1, "y": 1}, {"x": 2, "y": 1}], order)
         self.out("receipt", "verify", "doc/0")
         self.out("receipt", "verify", "review/0")
 

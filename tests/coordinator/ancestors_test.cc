@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "coordinator/limits.h"
 #include "coordinator/state/history.h"
+#include "protocol/answer_delta.h"
 #include "protocol/messages/admin.h"
 #include "protocol/messages/queries.h"
 #include "protocol/messages/rounds.h"
@@ -112,8 +113,8 @@ BOOST_AUTO_TEST_CASE(offers_of_a_round_are_parked_with_what_they_began_from) {
     bench.answer("b", round, {offers_json("jm/k", R"({"a":4,"b":1})", 2, second)});
     const std::vector<ParkedConflict> parked = bench.parked();
     BOOST_REQUIRE_EQUAL(parked.size(), 1u);
-    // If only one offer is based on the current version, it is merged.
-    BOOST_TEST(parked[0].sides.size() == (first == second ? 3U : 2U));
+    // The first offer that is based on the current version is merged.
+    BOOST_TEST(parked[0].sides.size() == (first != 2 && second != 2 ? 3U : 2U));
     return parked[0].ancestor ? parked[0].ancestor->bytes : "(none)";
   };
   BOOST_TEST(parked_by(1, 1) == kBase);
@@ -211,6 +212,30 @@ BOOST_AUTO_TEST_CASE(every_choice_that_merge_had_a_say_in_can_be_made_again) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_late_report_amends_the_round_that_created_its_key) {
+  CoordinatorOptions options = CoreBench::defaults();
+  Policy policy;
+  policy.prefix = "k";
+  policy.strategy = Strategy::kMerge;
+  policy.amend_millis = 60'000;
+  BOOST_REQUIRE(options.policies.add(policy).has_value());
+  RoundBench bench({"a", "b"}, std::move(options));
+  const RoundId round = bench.ask("a", 1, {"k"});
+  const auto report = [&](const char* agent, const char* json) {
+    const Answer answer{Key("k"), AnswerKind::kOffer, Offer{{ContentType::kJson, json}, {}, {}}};
+    StateResponse response{bench.session(agent), round, AnswerKind::kSame, {answer}};
+    response.delta.emplace().digest = answer_hash(answer);
+    response.delta->last = true;
+    bench.receive(agent, response);
+    bench.close();
+  };
+  report("a", R"({"a":1})");
+  bench.wait(1'000);
+  BOOST_TEST(bench.value("k") == R"({"a":1})");
+  report("b", R"({"b":1})");
+  BOOST_TEST(bench.value("k") == R"({"a":1,"b":1})");
+}
+
 BOOST_AUTO_TEST_CASE(a_round_of_merged_offers_can_be_made_again) {
   ConflictBench bench;
   (void)bench.put_json("a", "j/k", kBase, 0);
@@ -229,7 +254,7 @@ BOOST_AUTO_TEST_CASE(a_round_of_merged_offers_can_be_made_again) {
                             : input.committed ? "="
                                               : "+",
                             input.version.value());
-  BOOST_TEST(versions == "=2 +2 <2 +1 <1 ");
+  BOOST_TEST(versions == "=2 +1 <1 +2 <2 ");
 }
 
 BOOST_AUTO_TEST_CASE(a_round_whose_ancestor_is_gone_hands_over_and_its_receipt_holds) {

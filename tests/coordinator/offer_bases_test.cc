@@ -31,6 +31,26 @@ BOOST_AUTO_TEST_CASE(an_offer_that_equals_the_current_value_renews_its_timestamp
   BOOST_TEST(bench.value("nest") == "elm");
 }
 
+BOOST_AUTO_TEST_CASE(a_round_waits_only_briefly_for_a_member_whose_connection_was_lost) {
+  for (const bool returns : {false, true}) {
+    RoundBench bench({"a", "b"});
+    const RoundId round = bench.ask("a", 1, {"nest"}, 60'000);
+    bench.answer("a", round, {RoundBench::offers("nest", "oak", 1)});
+    bench.feed(PeerLost{PeerId("b")});
+    bench.close();
+    bench.wait(1'000);
+    bench.wait(0);
+    BOOST_TEST(bench.value("nest") == "(absent)");
+    if (returns) bench.welcomes["b"] = bench.join("b");
+    bench.wait(1'500);
+    bench.wait(0);
+    BOOST_TEST(bench.value("nest") == (returns ? "(absent)" : "oak"));
+    if (!returns) continue;
+    bench.answer("b", round, {RoundBench::offers("nest", "elm", 2)});
+    BOOST_TEST(bench.value("nest") == "elm");
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_counter_share_beyond_the_limit_for_assigned_names_is_rejected) {
   const RoundBench before({"b"});
   coord::AssignedName name{};

@@ -37,7 +37,7 @@ BOOST_AUTO_TEST_CASE(one_swarm_leaves_room_for_the_rounds_of_others) {
     round.request.call.request = RequestId(number);
     round.request.wanted = {Key("k" + std::to_string(number))};
     round.request.deadline = Instant{1'000};
-    return rounds.add(std::move(round), 0).has_value();
+    return rounds.add(round, 0).has_value();
   };
   std::uint64_t number = 0;
   for (int filled = 0; filled < 2; ++filled) {

@@ -103,6 +103,15 @@ class AllowedResultsTest(program.Case):
             "merge-lww", ("ada", "report", {"value": {"a": 1}}), ("eve", "sync", {}),
             ("eve", "delete", {}), ("eve", "sync", {})), [None])
 
+    def test_a_report_changes_only_what_has_changed_since_the_previous_one(self):
+        sync = ("eve", "sync", {})
+        start = ("ada", "report", {"value": {"a": 0, "b": 0}}), sync
+        edit, read = ("eve", "patch", {"patch": {"a": 5, "c": 5}}), ("ada", "get", {})
+        for steps, a, result in (([edit], 1, 5), ([edit, read], 1, 1), ([edit, read], 0, 5)):
+            report = "ada", "report", {"value": {"a": a, "b": 1}}
+            self.assertEqual(self.results("merge", *start, *steps, report, sync),
+                             [{"a": result, "b": 1, "c": 5}])
+
     def test_a_waiting_round_ignores_replaced_offers(self):
         oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
         self.assertEqual(self.results(

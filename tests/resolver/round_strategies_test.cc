@@ -177,17 +177,18 @@ BOOST_AUTO_TEST_CASE(manual_parks_when_all_have_answered) {
 BOOST_AUTO_TEST_CASE(custom_joins_all_offers_with_what_stands) {
   check_rows({{"A@1 Q@1 B@1", "resolved b! [custom(greater)]"},
               {"A@1 B@1", "unchanged [custom(greater)]"},
-              {"Q!@1 R!@1", "rejected [custom(greater) otherwise keep]"},
+              {"Q!@1 R!@1", "rejected a! [in turn: custom(greater)]"},
               {"Q@1 -", "partial a! [custom(greater)]", false}},
              chain_of(Strategy::kCustom), &kCommitted);
   check_rows({{"A@1 B@1", "resolved b! [custom(greater)]"}}, chain_of(Strategy::kCustom), nullptr,
              0);
   Policy unknown = chain_of(Strategy::kCustom, Strategy::kLww);
   unknown.merger = "nobody";
-  check_rows({{"A@2000 same", "resolved a! [custom(nobody) otherwise lww]"}}, unknown, &kCommitted);
+  check_rows({{"A@2000 same", "resolved a! [in turn: custom(nobody) otherwise lww]"}}, unknown,
+             &kCommitted);
   RoundQuestion q = question("A@2000 same", unknown, &kCommitted);
   q.policies = nullptr;
-  BOOST_TEST(describe(q, decide(q)) == "resolved a! [custom(nobody) otherwise lww]");
+  BOOST_TEST(describe(q, decide(q)) == "resolved a! [in turn: custom(nobody) otherwise lww]");
 }
 
 BOOST_AUTO_TEST_CASE(merge_joins_offers_each_with_what_it_began_from) {
@@ -204,10 +205,10 @@ BOOST_AUTO_TEST_CASE(merge_joins_offers_each_with_what_it_began_from) {
   BOOST_TEST(merged("a_2_3_4_5_@1 same", &stands) == "resolved a! [merge]");
   BOOST_TEST(merged("a_2_3_4_old_@1/3 same", &stands) == "resolved =a_2_3_4_5_! [merge]");
   BOOST_TEST(merged("1_2_3_4_5_@1 same", &stands) == "unchanged [merge]");
-  BOOST_TEST(merged("a_2_3_4_5_@1 b_2_3_4_5_@2", &stands) == "rejected [merge otherwise keep]");
+  BOOST_TEST(merged("a_2_3_4_5_@1 b_2_3_4_5_@2", &stands) == "resolved a! [in turn: merge]");
   BOOST_TEST(merged("a_2_3_4_old_@1/2 same", &stands) == "rejected [merge otherwise keep]");
   BOOST_TEST(merged("a_@1 absent", nullptr, 0) == "resolved a! [merge]");
-  BOOST_TEST(merged("a_@1 b_@2", nullptr, 0) == "rejected [merge otherwise keep]");
+  BOOST_TEST(merged("a_@1 b_@2", nullptr, 0) == "rejected a! [in turn: merge]");
   // Without any history only offers on what stands can be merged.
   const RoundQuestion bare = question("a_2_3_4_old_@1/3 same", policy, &stands);
   BOOST_TEST(describe(bare, decide(bare)) == "rejected [merge otherwise keep]");

@@ -25,6 +25,7 @@ def run(swarm, step, choose, answer):
     for key in swarm.history:
         member.confirm_read(key)
     member.unread, member.reading = member.unread - member.reading, set()
+    member.taken = {key: version for key, version in member.taken.items() if key in member.unread}
     if swarm.waiting:
         rounds.continue_waiting(swarm)
     member.received = {key: seen.simplified() for key, seen in member.received.items()}

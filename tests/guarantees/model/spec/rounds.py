@@ -8,7 +8,7 @@ from ..steps import keys_of
 from . import strategies
 from .strategies import Offer
 from .swarm import DONE
-from .values import OVERWRITES, Record, Refused, Seen, shown
+from .values import OVERWRITES, Record, Refused, Seen, merge, shown
 from .writes import knows_only_its_offer, patched
 
 COORDINATOR = "~coordinator"
@@ -70,6 +70,7 @@ def do_offer(swarm, member, call):
     member.offers[key] = Offer(member.name, call["value"], stamp, base,
                                member.knows_own_write(key, base))
     member.unread.add(key)
+    member.edited.discard(key)
     return DONE
 
 
@@ -136,6 +137,7 @@ def answer_of(swarm, member, call, key, started):
                        since=(*started, *swarm.now), since_version=swarm.current(key).version)
         if kind_of(key).type == "register" and not call.get("dry_run"):
             member.unread.add(key)
+            member.edited.discard(key)
     stamp = report.since if compares_bases(key) else (*started, *swarm.now, *report.since)
     report = replace(report, stamp=stamp, after_own_write=member.knows_own_write(key, report.base))
     if not call.get("dry_run"):
@@ -147,15 +149,36 @@ def compares_bases(key):
     return kind_of(key).strategies[0] in ("merge", "vector")
 
 
-def is_superseded(swarm, key, offer):
-    """Whether it is a repeated report with which a fallback could undo a later write."""
-    current, (_, *otherwise) = swarm.current(key), kind_of(key).strategies
-    if not (offer.is_report and compares_bases(key) and offer.value != current.value
-            and current.version > max(offer.since_version, offer.base.base()[0])):
+def previous_report(swarm, key, offer):
+    """A deletion ends what the coordinator remembers of a key."""
+    version, value = swarm.reports.get((offer.member, key), (0, None))
+    return None if any(one.value is None for one in swarm.history[key][version:]) else value
+
+
+def abstains(swarm, key, offer):
+    """Whether it is an unchanged report that differs from the current value."""
+    current, strategy = swarm.current(key), kind_of(key).strategies[0]
+    if not (offer.is_report and compares_bases(key) and offer.value != current.value):
         return False
-    if not otherwise:  # a report that has a base is rejected instead
-        return current.value is None and offer.base.base()[1] is None
-    return swarm.ancestor(key, offer.base) is None
+    if strategy == "merge" and offer.value == previous_report(swarm, key, offer):
+        return True
+    return current.version > max(offer.since_version, offer.base.base()[0]) and (
+        strategy == "vector" or swarm.ancestor(key, offer.base) is None)
+
+
+def as_put(swarm, key, offer):
+    """Returns the offer and its ancestor. Under merge, a report asserts only its changes."""
+    ancestor, current = swarm.ancestor(key, offer.base, of_put=True), swarm.current(key)
+    misses_deletion = current.value is None and offer.base.base()[1] is not None
+    if not offer.is_report or kind_of(key).strategies[0] != "merge":
+        return offer, ancestor
+    offer, previous = replace(offer, given=offer.value), previous_report(swarm, key, offer)
+    if previous == offer.value:
+        return offer, current.value
+    if ancestor is None:
+        recreates = not misses_deletion or offer.after_own_write
+        return offer, (previous or {}) if recreates else None
+    return replace(offer, value=merge(previous or {}, ancestor, offer.value)[1]), ancestor
 
 
 def run_round(swarm, call, started):
@@ -171,11 +194,16 @@ def decide(swarm, call, key, offers):
     """An early decision is the same, except that its report leaves out late refused offers."""
     roster = {name: one for name, one in swarm.roster().items() if may_read(name, key)}
     current = swarm.current(key)
+    if kind_of(key).strategies[0] == "lww" and current.value is not None:
+        repeated = swarm.repeated.get((key, current.version), ())
+        current = replace(current, stamp=max(current.stamp, repeated))
     usable = [one for one in offers if swarm.usable(swarm.members[one.member], key)]
-    superseded = [one for one in usable if is_superseded(swarm, key, one)]
+    superseded = [one for one in usable if abstains(swarm, key, one)]
     offers, usable = ([one for one in some if one not in superseded] for some in (offers, usable))
     holders = [name for name in roster if name not in {one.member for one in usable}]
-    ancestors = {one.member: swarm.ancestor(key, one.base, of_put=True) for one in usable}
+    puts = {one.member: as_put(swarm, key, one) for one in usable}
+    offers, usable = ([puts.get(one.member, [one])[0] for one in some] for some in (offers, usable))
+    ancestors = {name: ancestor for name, (_, ancestor) in puts.items()}
     question = strategies.Question(current, usable, ancestors, holders, list(roster))
     decision = strategies.decide(key, question, swarm.choose)
     usable = [one for one in usable if one not in decision.unused]
@@ -211,12 +239,27 @@ def decide(swarm, call, key, offers):
             continue
         member.offers.pop(key, None)
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
-        # Of equal offers under vector, only one is the winner.
-        tied = kind_of(key).strategies[0] == "vector" and sum(
+        if offer.given is not None and offer in usable and swarm.current(key).value is not None:
+            swarm.reports[offer.member, key] = swarm.current(key).version, offer.given
+        if offer in usable and key in member.unread and offer not in decision.parked:
+            note_taken(swarm, member, key, offer, is_sole_winner=changed and sum(
+                one.value == offer.value for one in usable) == 1)
+        # Without a replica, only the winner among equal offers knows that its value is current.
+        tied = kind_of(key).strategies[0] == "vector" and not member.holds(key) and sum(
             one.value == offer.value for one in weighed) > 1
         if offer in weighed and not stays and not (tied and swarm.choose([False, True])):
             note_weighed(swarm, member, key, offer)
     return outcomes
+
+
+def note_taken(swarm, member, key, offer, is_sole_winner):
+    """An offer that is the key's value counts as received."""
+    current = swarm.current(key)
+    if kind_of(key).type != "register" or offer.value != current.value:
+        return
+    knows = member.holds(key) and offer.given in (None, offer.value) and key not in member.edited
+    if knows or is_sole_winner or swarm.choose([False, True]):
+        member.taken[key] = current.version
 
 
 def note_weighed(swarm, member, key, offer):
@@ -237,4 +280,5 @@ def note_weighed(swarm, member, key, offer):
     if strategy == "merge" or not member.holds(key) or key in member.received | member.bases:
         member.bases[key] = base
     if key in member.report:
-        member.reported[key] = replace(offer, base=base)
+        given = offer.value if offer.given is None else offer.given
+        member.reported[key] = replace(offer, value=given, given=None, base=base)

@@ -4,7 +4,7 @@ import itertools
 from dataclasses import dataclass, replace
 
 from ..keys import kind_of
-from .values import Record, Seen, canonical, join, merge, shown
+from .values import Record, Refused, Seen, canonical, join, resolve, shown
 
 
 @dataclass(frozen=True)
@@ -17,6 +17,7 @@ class Offer:
     is_report: bool = False
     since: tuple = ()  # of a report: the time of the round in which its value last changed,
     since_version: int = 0  # and the key's version then
+    given: object = None  # of a report: what its handler said, if `value` is made from that
     patches: tuple = ()  # those of its author that follow it and precede its round
 
 
@@ -37,6 +38,7 @@ class Decision:
     outcomes: tuple = ("unchanged",)
     unused: tuple = ()  # offers
     merged: tuple = ()  # the offers that a parked conflict leaves out
+    parked: tuple = ()
 
 
 def voter(member, roster):
@@ -106,14 +108,8 @@ def decide_register(strategies, question, choose):
     current, offers, roster = question.current, question.offers, question.roster
     exists = current.value is not None
     undecided = ("unchanged", "rejected")
-    # An offer does not bring back a key that was deleted after its base, unless a fallback says so.
-    outdated = [one for one in offers if not exists and one.base.base()[1] is not None
-                and not (one.after_own_write and choose([False, True]))]
-    if strategies in (("merge",), ("vector",)) and outdated:
-        rest = replace(question, offers=[replace(one, base=Seen(current))
-                                         for one in offers if one not in outdated])
-        decision = decide_register(strategies, rest, choose) if rest.offers else Decision(current)
-        return replace(decision, unused=tuple(outdated))
+    if strategies[0] in ("merge", "vector"):
+        return in_turn(strategies, question, choose)
     for strategy in strategies:
         if strategy == "lww":
             last = latest_first(offers, choose)[0]
@@ -138,30 +134,6 @@ def decide_register(strategies, question, choose):
                         return Decision(current)
                     return taking(side.value, choose(agreeing))
             undecided = ("no_quorum",)
-        if strategy == "vector" and not outdated:
-            fresh = [one for one in offers if not exists or one.base.base()[0] == current.version]
-            changes = [one for one in fresh if not (one.is_report and one.value == current.value)]
-            if changes and all(one.value == changes[0].value for one in changes):
-                return taking(changes[0].value, *changes)
-            if not changes and any(one.is_report and one.value == current.value for one in offers):
-                return Decision(current)
-        if strategy == "merge" and not outdated:
-            if (value := choose(merges(question, offers))) is not None:
-                return taking(value, current, *offers)
-            if "lww" in strategies and exists and None not in question.ancestors.values():
-                return taking(merge_by_timestamp(question, choose), current, *offers)
-        if strategy == "merge" and (clean := mergeable(question, outdated)):
-            value = choose([one for one in merges(question, clean) if one is not None])
-            decision = taking(value, current, *clean)
-            if strategies == ("merge",):
-                return replace(decision, unused=tuple(one for one in offers if one not in clean))
-            if "manual" in strategies and value != current.value:
-                return replace(decision, outcomes=("parked",), merged=tuple(clean))
-            if "lww" in strategies:
-                last = decide_register(("lww",), question, choose).record
-                takes_other = any((one.value, one.stamp) == (last.value, last.stamp)
-                                  for one in offers if one not in clean)
-                return Decision(last) if takes_other else decision
         if strategy == "manual" and not equal(current, offers, choose):
             return Decision(current, ("parked",))
     if (exists or undecided != ("no_quorum",)) and equal(current, offers, choose):
@@ -178,44 +150,36 @@ def equal(current, offers, choose):
     return current.value is not None or not current.version or choose([True, False])
 
 
-def merge_in_turn(value, offers, ancestors):
-    """Returns None if changes overlap or an offer has no ancestor."""
-    for offer in offers:
-        ancestor = ancestors[offer.member]
-        if value is None or value == offer.value:
-            value = offer.value
-            continue
-        if ancestor is None:
-            return None
-        value, theirs = merge(ancestor, value, offer.value)
-        if value != theirs:
-            return None
-    return value
-
-
-def merges(question, offers):
-    """The result for each order of the offers."""
-    results = [merge_in_turn(question.current.value, order, question.ancestors)
-               for order in itertools.permutations(offers)]
-    return list({canonical(value): value for value in results}.values())
-
-
-def mergeable(question, outdated):
-    """The offers that overlap neither the current value's changes nor another offer's."""
-    def fit(*offers):
-        return merge_in_turn(question.current.value, offers, question.ancestors) is not None
-
-    offers = [one for one in question.offers if one not in outdated and fit(one)]
-    return [one for one in offers if all(fit(other, one) for other in offers if other is not one)]
-
-
-def merge_by_timestamp(question, choose):
-    """Where changes overlap, the latest of the offers and the current value wins."""
-    current = question.current
-    order = latest_first([current, *question.offers], choose)
-    value, place = current.value, order.index(current)
-    for offer in order[place + 1:]:
-        value, _ = merge(question.ancestors[offer.member], value, offer.value)
-    for offer in reversed(order[:place]):
-        _, value = merge(question.ancestors[offer.member], value, offer.value)
-    return value
+def in_turn(strategies, question, choose):
+    """Each offer resolves as the put of its value and base."""
+    record = first = question.current
+    order = sorted(reversed(latest_first(question.offers, choose)),
+                   key=lambda one: not (one.is_report and one.value == first.value))
+    used, parked, refused = [], [], []
+    for offer in order:
+        version, known = offer.base.base()
+        ancestor, value = question.ancestors[offer.member], offer.value
+        if record.value is None:
+            informed = known is None or (offer.after_own_write and choose([False, True]))
+        else:
+            informed = strategies[0] == "vector" and record is first and version == first.version
+        try:
+            if not informed and value != record.value:
+                value = resolve(strategies, record, value, ancestor, offer.stamp, alone=True)
+        except Refused as refusal:
+            value = record.value
+            if refusal.answer["code"] == "parked":
+                parked.append(offer)
+                continue
+            overlaps = strategies[0] == "merge" and None not in (ancestor, value)
+            if len(strategies) == 1 and not overlaps:
+                refused.append(offer)
+                continue
+        used.append(offer)
+        if value != record.value:
+            record = replace(record, value=value, stamp=max(offer.stamp, record.stamp))
+    if strategies[0] == "vector" and record is not first and first.value is not None:
+        refused = [one for one in refused if one.base.base()[0] == first.version]  # others lost
+    if parked:
+        return Decision(record, ("parked",), tuple(refused), tuple(used), tuple(parked))
+    return Decision(record, unused=tuple(refused))

@@ -33,6 +33,8 @@ class Member:
     bases: dict = field(default_factory=dict)  # for offers, where they differ from `received`
     weighed: dict = field(default_factory=dict)  # the last offer that a round has merged from
     unread: set = field(default_factory=set)  # keys that it has not read since offering them
+    taken: dict = field(default_factory=dict)  # the version that such an offer has become
+    edited: set = field(default_factory=set)  # keys that it has patched since offering them
     reading: set = field(default_factory=set)  # keys that leave `unread` once a read is confirmed
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
     # Until the next read, where a refused edit began. None if other writes have blurred that.
@@ -70,6 +72,7 @@ class Swarm:
     history: dict  # the versions of each key, oldest first
     members: dict  # including the client of the commands
     repeated: dict = field(default_factory=dict)  # the last timestamp of a key's unchanged version
+    reports: dict = field(default_factory=dict)  # each member's last one that a round has merged
     parked: set = field(default_factory=set)
     claims: dict = field(default_factory=dict)  # the holder and a unique token, by pattern
     waiting: object = None  # a round that waits for offers

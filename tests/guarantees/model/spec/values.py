@@ -59,6 +59,7 @@ class Entry:
     had_document: bool = False  # of a patch: the key existed in its writer's view
     recalled: bool = False  # its condition refers to what an earlier process had received
     after_offer: bool = False  # of a put or delete: the key was offered, and not read since
+    taken: int = 0  # the version that such an offer had become
     replaced: Record = None  # the version that it met
     record: Record = None  # the version that it made
 

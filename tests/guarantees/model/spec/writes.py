@@ -34,6 +34,8 @@ def write(swarm, member, call):
         if entry.call["op"] in OVERWRITES and key in member.unread:
             entry.after_offer = True
             member.offers.pop(key, None)
+        elif entry.call["op"] not in OVERWRITES and key in member.unread:
+            member.edited.add(key)
         if "depends_on" in call:
             entry.call = {**entry.call, "depends_on": call["depends_on"]}
         for known in (member.received, member.unconfirmed, member.unheld, member.recalled):
@@ -56,6 +58,7 @@ def make_entry(swarm, member, call):
         # Positions count in the version that the condition refers to.
         seen = swarm.choose([view, member.recalled[key]])
     entry = Entry(call, swarm.now, seen)
+    entry.taken = member.taken.get(key, 0) if key in member.unread else 0
     entry.recalled = member.earlier is not None and key not in member.received
     entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
     if op == "patch" and "if_unchanged" in call and any(one.hidden for one in view.own) and (
@@ -225,6 +228,8 @@ def judge(swarm, member, entry, alone):
     if op == "put" and (offered := offer_before(swarm, member, entry)):
         ancestor = swarm.ancestor(key, offered, of_put=True)
         concurrent |= ancestor not in (None, current.value)
+    if entry.taken and entry.taken == current.version:
+        concurrent = changed = False
     entry.lost_history = op in EDITS and not seen.includes(current.origin)
     repeated = swarm.repeated.get((key, current.version), ()) if current.version else ()
     if "lww" in kind.strategies[:1] or (current.value is None and "fww" not in kind.strategies):
