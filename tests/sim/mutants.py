@@ -186,6 +186,34 @@ MUTANTS = [
         ("agent/claims/claim_client.cc", "!held_before && own_.held().contains(result.pattern)",
          "false")],
      "plan.guarantees"),
+    ("a spent offer is not recognized when it arrives again", "", [
+        ("coordinator/rounds/round_answers.cc", "last != nullptr && last->covers(id)", "false")]),
+    ("an offer that was spent during its round is weighed", "", [
+        ("coordinator/rounds/round_settlement.cc",
+         "question.answers[i].kind = AnswerKind::kBehind;", ";")]),
+    ("spent offers are forgotten at a start", "", [
+        ("coordinator/offers/spent_offers.cc", "read_row(row.value);", ";")]),
+    ("a lost outcome is not repeated", "", [
+        ("coordinator/offers/spent_offers.cc", "is_due_again(spent.heartbeats, heartbeat)",
+         "false")]),
+    ("an early decision does not spend the missing offers", "", [
+        ("coordinator/rounds/round_conclusion.cc",
+         "swarm.early_decisions.add(std::move(decision), missing);", ";")]),
+    ("a round overwrites what was written after it asked", "", [
+        ("coordinator/rounds/round_settlement.cc",
+         "if (present->version > round.asking.head) return moved;", ";")]),
+    ("a weighed offer is no ancestor", "", [
+        ("coordinator/rounds/round_conclusion.cc",
+         "for (const Settlement::Weighed& weighed : settlement.weighed)\n"
+         "    swarm.committer.remember_offers(settlement, weighed);", ";")]),
+    ("a repeated report counts as changed", "", [
+        ("agent/rounds/offer_bases.cc", "known != nullptr && known->reported == reported",
+         "false")]),
+    ("a put does not supersede its agent's offer", "", [
+        ("agent/rounds/standing_offers.cc",
+         "held != nullptr && held->state != State::kWithdrawn && !held->read_since", "false")]),
+    ("an offer stands after its outcome", "", [
+        ("agent/rounds/round_responder.cc", "offers_.remove(outcome.key);", ";")]),
 ]
 
 

@@ -27,6 +27,7 @@
 
 #include "tests/sim/frame_codec.h"
 #include "tests/sim/mutants.h"
+#include "tests/sim/offer_script.h"
 #include "tests/sim/random_world.h"
 
 namespace waggle::sim {
@@ -57,7 +58,9 @@ void look(std::uint64_t seeds, Trail& trail) {
     if (planted_now != 0 && !kMutants[planted_now - 1].can_show(plan)) continue;
     RunOptions options;
     options.codec = frame_codec();
-    const RunResult result = run_world(plan, std::move(options));
+    RunResult result = run_world(plan, std::move(options));
+    if (auto violation = check_offer_script(trail.seed, /*trace=*/false))
+      result.findings.push_back({"rounds", *std::move(violation)});
     if (result.findings.empty()) continue;
     const Finding& finding = result.findings.front();
     const auto text = fmt::format("{}: {}", finding.checker, finding.text);
