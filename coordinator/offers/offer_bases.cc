@@ -165,15 +165,16 @@ void stamp_reports(Hlc round_time, bool by_base, std::vector<RoundInput>& answer
   }
 }
 
-// True for a report that has not changed since before the key was written at that revision. Vector
-// clocks compare it by themselves.
-bool predates(const RoundInput& input, Revision written, const BaseContext& context) {
+// True for a report that has not changed since before the key was written at that revision, or
+// since it was refused or parked. Vector clocks compare it by themselves.
+bool is_outdated_repeat(const RoundInput& input, Revision written, const BaseContext& context) {
   const Offer& offer = input.offer;
   const Record* const present = context.present.get();
   const bool has_clocks = !offer.hints.clock.empty() && register_in(present) != nullptr &&
                           present->merge_state && !present->merge_state->clock.empty();
   return offer.basis.since != Hlc{} && offer.basis.since < context.round_time &&
-         offer.basis.since_head < written && !has_clocks && register_of(present) != offer.value;
+         (offer.basis.since_head < written || repeats_report(context, input)) && !has_clocks &&
+         register_of(present) != offer.value;
 }
 
 // For a key without a record. A clear deletes every key. Any other forgotten deletion counts only
@@ -234,7 +235,8 @@ void resolve_offer_bases(const BaseContext& context, const std::vector<Word>& wo
       offer.based_on = present->live() ? present->version : Revision{};
     }
     if (by_base && !current && !(merges_first && ancestor) &&
-        predates(input, present != nullptr ? present->version : context.swarm.floor, context))
+        is_outdated_repeat(input, present != nullptr ? present->version : context.swarm.floor,
+                           context))
       input.kind = AnswerKind::kBehind;
     else if (merges_first && input.is_report && offer.basis.source != Source::kExplicit &&
              (is_register || !offer.based_on))

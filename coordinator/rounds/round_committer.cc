@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <utility>
 #include <variant>
@@ -16,6 +17,7 @@
 #include "coordinator/state/record_terms.h"
 #include "protocol/time_to_live.h"
 #include "resolver/receipt.h"
+#include "resolver/three_way.h"
 
 namespace waggle::coord {
 namespace {
@@ -158,34 +160,63 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, Settlement& settlemen
 
 bool RoundCommitter::park_offers(RoundId round, Settlement& settlement,
                                  const Settlement::Weighed& weighed, const Record* current) {
+  Settlement::Named& named =
+      *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
+  const auto is_parked = [&](std::size_t i) {
+    const RoundInput& input = weighed.inputs[i];
+    return input.kind != AnswerKind::kOffer ||
+           conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value);
+  };
   ParkedConflict conflict;
   conflict.key = weighed.key;
   conflict.round = round;
   conflict.sides = {side_of(current)};
-  for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
+  bool replaced = false;
+  for (const std::size_t i : named.parked) {
+    if (is_parked(i)) continue;
     const RoundInput& input = weighed.inputs[i];
-    if (input.kind != AnswerKind::kOffer || !weighed.parks(i) ||
-        conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value) ||
-        !conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size()))
-      continue;
     const std::optional<Register> ancestor =
         register_of(ancestor_of(weighed.key, current, input).get());
+    ConflictSide side{input.agent, input.offer.based_on, input.offer.hlc, step_.wall_millis(),
+                      input.offer.value};
+    if (!weighed.order.empty() && replace_side(weighed.key, input, ancestor, side)) {
+      replaced = true;
+      continue;
+    }
+    named.without_room.push_back(i);
+    if (!conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size())) continue;
     if (conflict.sides.size() == 1) conflict.ancestor = ancestor;
     if (conflict.ancestor != ancestor) conflict.ancestor.reset();
-    conflict.sides.push_back({input.agent, input.offer.based_on, input.offer.hlc,
-                              step_.wall_millis(), input.offer.value});
+    conflict.sides.push_back(std::move(side));
   }
   const bool adds = conflict.sides.size() > 1;
   if (adds) conflicts_.park(std::move(conflict));
-  Settlement::Named& named =
-      *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
-  for (const std::size_t i : named.parked)
-    if (const RoundInput& input = weighed.inputs[i];
-        input.kind == AnswerKind::kOffer &&
-        !conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value))
-      named.without_room.push_back(i);
+  std::erase_if(named.without_room, is_parked);
   if (!named.without_room.empty()) step_.count("conflicts_without_room");
-  return adds;
+  return adds || replaced;
+}
+
+bool RoundCommitter::replace_side(const Key& key, const RoundInput& input,
+                                  const std::optional<Register>& ancestor, ConflictSide side) {
+  // The agent has not read the key since its earlier offer.
+  const auto is_earlier = [&](const ConflictSide& one) {
+    return one.agent == input.agent && !one.incarnation &&
+           (one.version == side.version ||
+            input.offer.basis.source == OfferBasis::Source::kReplica);
+  };
+  const ParkedConflict* const parked = conflicts_.inbox().of_key(key);
+  if (parked == nullptr) return false;
+  // A report has only its changes since the parked one.
+  for (const ConflictSide& one : parked->sides | std::views::drop(1))
+    if (input.is_report && ancestor && one.value && is_earlier(one))
+      if (auto both = merge_three_way(*ancestor, *one.value, input.offer.value,
+                                      {.favor = MergeFavor::kTheirs, .legacy_moves = true}))
+        side.value = std::move(both->value);
+  ParkedConflict update;
+  update.key = key;
+  update.ancestor = ancestor;
+  update.sides = {side};
+  return conflicts_.replace_side(update, is_earlier);
 }
 
 Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& weighed,
@@ -251,18 +282,24 @@ void RoundCommitter::record_unchanged(RoundId round, const Settlement::Weighed& 
 
 void RoundCommitter::remember_offers(const Settlement& settlement,
                                      const Settlement::Weighed& weighed) {
-  if (!weighed.merges || ledger_.history_depth(weighed.key) == 0) return;
+  const bool by_version = step_.policy(weighed.key.value()).strategy == Strategy::kVector;
+  if (!weighed.merges && !by_version) return;
   const Settlement::Named& named =
       *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
   if (!named.decided) return;
   const RecordPtr current = ledger_.find(weighed.key);
   if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;
-  std::set<std::string_view> unused;
+  std::map<std::string_view, Reason> unused;
   if (const auto of_key = settlement.unused.find(weighed.key); of_key != settlement.unused.end())
-    for (const UnusedOffer& offer : of_key->second) unused.insert(offer.agent.value());
+    for (const UnusedOffer& offer : of_key->second)
+      unused.emplace(offer.agent.value(), offer.reason);
   for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
     const RoundInput& input = weighed.inputs[i];
-    if (input.kind != AnswerKind::kOffer || unused.contains(input.agent.value())) continue;
+    const auto refusal = unused.find(input.agent.value());
+    const bool is_used = refusal == unused.end() && !weighed.parks(i);
+    if (input.kind != AnswerKind::kOffer ||
+        (refusal != unused.end() && refusal->second != Reason::kNone))
+      continue;
     const auto record_of = [&](const Register& value) {
       auto record = ledger_.new_record(input.offer.stamp(), {input.agent, {}, {}}, nullptr);
       record->version = current->version;
@@ -271,11 +308,13 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
       return record;
     };
     const Register& given = named.words[i].entry->answer->offer.value;
-    // A report for which the conflict had no room is not spent.
-    if (input.is_report && !std::ranges::binary_search(named.without_room, i) &&
+    // Under `vector`, the versions show that a report was used. One for which the conflict had no
+    // room is not spent.
+    if (input.is_report && !(by_version && is_used) &&
+        !std::ranges::binary_search(named.without_room, i) &&
         register_of(ledger_.history().reported(weighed.key, input.agent).get()) != given)
       ledger_.history().set_reported(weighed.key, record_of(given), step_.rows());
-    if (weighed.parks(i)) continue;
+    if (!is_used || !weighed.merges || ledger_.history_depth(weighed.key) == 0) continue;
     const Hash128 content = content_hash(input.offer.value);
     const RecordPtr kept = ledger_.history().offered(weighed.key, input.agent);
     if (kept && kept->content == content &&

@@ -34,11 +34,15 @@ class RoundCommitter {
                                    const Record* current) const;
   // Stores the receipt and merge state of a decision that kept the current value.
   void record_unchanged(RoundId round, const Settlement::Weighed& weighed, const Record& current);
-  // Keeps the offers that a merge policy has used, as the ancestors of their authors' next ones.
-  // Call it after the decision is committed.
+  // Keeps the offers that a merge policy has used, as the ancestors of their authors' next ones,
+  // and the reports against which the next ones are compared. Call it after the decision is
+  // committed.
   void remember_offers(const Settlement& settlement, const Settlement::Weighed& weighed);
 
  private:
+  // As for a put, an offer that builds on its agent's parked one replaces that side.
+  [[nodiscard]] bool replace_side(const Key& key, const RoundInput& input,
+                                  const std::optional<Register>& ancestor, ConflictSide side);
   // Whether the agent may have made a patch after its offer that has already left the history.
   [[nodiscard]] bool may_miss_patch(const Settlement::Weighed& weighed, const RoundInput& input,
                                     const Record* previous) const;

@@ -119,13 +119,21 @@ const ParkedConflict& ConflictInbox::park(ParkedConflict conflict, std::vector<R
 
 const ParkedConflict* ConflictInbox::replace_side(const ParkedConflict& update,
                                                   const Author& author, std::vector<Row>& rows) {
+  const ParkedConflict* const parked = of_key(update.key);
+  const auto is_earlier = [&](const ConflictSide& side) {
+    return builds_on(author, side, parked->sides.front().version);
+  };
+  return replace_side(update, is_earlier, rows);
+}
+
+const ParkedConflict* ConflictInbox::replace_side(const ParkedConflict& update,
+                                                  const IsEarlier& is_earlier,
+                                                  std::vector<Row>& rows) {
   const auto waits = by_key_.find(update.key);
   if (waits == by_key_.end()) return nullptr;
   ParkedConflict& parked = by_id_.at(waits->second);
   const auto others = parked.sides | std::views::drop(1) | std::views::reverse;
-  const auto earlier = std::ranges::find_if(others, [&](const ConflictSide& side) {
-    return builds_on(author, side, parked.sides.front().version);
-  });
+  const auto earlier = std::ranges::find_if(others, is_earlier);
   if (earlier == others.end()) return nullptr;
 
   const std::size_t freed = value_bytes(*earlier);

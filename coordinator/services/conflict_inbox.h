@@ -4,6 +4,7 @@
 // it waits, without having seen what was parked, adds a side. Bounds: limits::kConflicts, and about
 // limits::kConflictsBytes of values: what comes last may bring its ancestor beyond it.
 
+#include <functional>
 #include <map>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,9 @@ class ConflictInbox {
   // Puts the last side of `update` in the place of the author's own earlier side, on which it
   // builds. Returns null if there is no such side, or the new value does not fit.
   const ParkedConflict* replace_side(const ParkedConflict& update, const Author& author,
+                                     std::vector<Row>& rows);
+  using IsEarlier = std::function<bool(const ConflictSide&)>;
+  const ParkedConflict* replace_side(const ParkedConflict& update, const IsEarlier& is_earlier,
                                      std::vector<Row>& rows);
   void close(ConflictId id, std::vector<Row>& rows);
   void close_all(std::vector<Row>& rows);

@@ -25,6 +25,10 @@ class ConflictService final : public SwarmService {
 
   // Opens a conflict, or adds sides to the one that the key has. The inbox must have room.
   const ParkedConflict& park(ParkedConflict conflict);
+  [[nodiscard]] bool replace_side(const ParkedConflict& update,
+                                  const ConflictInbox::IsEarlier& is_earlier) {
+    return inbox_.replace_side(update, is_earlier, step_.rows()) != nullptr;
+  }
   [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
                                    const Record& current, const Record* ancestor);
   [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author,

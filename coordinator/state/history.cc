@@ -13,7 +13,8 @@ constexpr std::uint32_t kMergedWritesKept = 16;
 }  // namespace
 
 void History::restore(const HistoryRow& row, std::uint32_t kept) {
-  if (kept == 0 || !row.record->live()) {
+  // Without a history, a report is kept until the key's next commit.
+  if ((kept == 0 && !is_report_row(row)) || !row.record->live()) {
     dropped_.push_back({row.key, row.version});
     return;
   }

@@ -76,6 +76,10 @@ Revision complete_through(const Record& offer) {
   return next ? std::min(offer.version, Revision(next.value() - 1)) : offer.version;
 }
 
+bool is_report_row(const HistoryRow& row) {
+  return row.record->writer.agent.value().starts_with(kReportWriterPrefix);
+}
+
 std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
@@ -101,7 +105,7 @@ std::shared_ptr<Record> with_change(const Record& known, const Record& from, con
 bool StoredOffers::restore(const HistoryRow& row, std::vector<VersionChains::Dropped>& dropped) {
   if (row.record->writer.agent.value().starts_with(kOfferWriterPrefix))
     offers_.add(row.key, from_stored_offer(*row.record), kept_bytes(*row.record), 1, dropped);
-  else if (row.record->writer.agent.value().starts_with(kReportWriterPrefix))
+  else if (is_report_row(row))
     reports_.add(row.key, from_stored_offer(*row.record), kept_bytes(*row.record), 1, dropped);
   else if (row.record->writer.agent.value() == kEvictedWriter)
     evicted_.add(row.key, row.record, kept_bytes(*row.record), 1, dropped);

@@ -49,6 +49,7 @@ class StoredOffers {
 // The row keys of a key's merged writes and offers. Their separator is not valid in any key.
 [[nodiscard]] std::string places_of_written(const Key& key);
 [[nodiscard]] Key place_of_written(const Key& key, const AgentId& agent);
+[[nodiscard]] bool is_report_row(const HistoryRow& row);
 [[nodiscard]] std::size_t kept_bytes(const Record& record);
 
 // The version of the agent's first later write that its offer does not include, or 0.

@@ -110,6 +110,29 @@ class Reports(RobotCase):
         self.out("conflict", "resolve", str(conflict["conflict"]), "--value", '{"position":51}')
         self.assertEqual((self.sync(key), self.value(key)), ("unchanged", {"position": 51}))
 
+    def test_later_reports_replace_the_side_of_a_parked_one_and_keep_its_changes(self):
+        self.robot()
+        key = "merge-manual"
+        self.report(key, FIRST)
+        self.edit(key, position=50)
+        for position in 1, 2, 3:
+            self.assertEqual(self.report(key, {"position": position, "battery": 99}), "parked")
+        [conflict] = self.json("conflict", "ls")["conflicts"]
+        self.out("conflict", "resolve", conflict["conflict"], "--take", "B")
+        self.assertEqual(self.value(key), {"position": 3, "battery": 99})
+
+    def test_under_vector_a_refused_report_abstains_until_it_changes_also_after_a_restart(self):
+        robot = self.robot()
+        self.call(robot, "get", key="vector", at_least=self.edit("vector", position=0))
+        self.edit("vector", position=50)
+        self.assertEqual(self.report("vector", {"position": 1}), "rejected")
+        self.assertEqual(self.sync("vector"), "unchanged")
+        self.coordinator.end()
+        self.serve(listen=self.endpoint, config=POLICIES)
+        robot.wait_for("link", state="attached")
+        self.assertEqual(self.sync("vector"), "unchanged")
+        self.assertEqual(self.report("vector", {"position": 2}), "rejected")
+
     def test_under_vector_a_changed_report_follows_an_edit_of_a_key_that_was_never_read(self):
         self.robot()
         self.report("vector", FIRST)

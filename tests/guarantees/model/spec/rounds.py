@@ -162,6 +162,8 @@ def abstains(swarm, key, offer):
         return False
     if strategy == "merge" and offer.value == previous_report(swarm, key, offer):
         return True
+    if swarm.reports.get((offer.member, key)) == (current.version, offer.value):
+        offer = replace(offer, since_version=0)  # it was refused
     return current.version > max(offer.since_version, offer.base.base()[0]) and (
         strategy == "vector" or swarm.ancestor(key, offer.base) is None)
 
@@ -206,6 +208,7 @@ def decide(swarm, call, key, offers):
     ancestors = {name: ancestor for name, (_, ancestor) in puts.items()}
     question = strategies.Question(current, usable, ancestors, holders, list(roster))
     decision = strategies.decide(key, question, swarm.choose)
+    conflicting = [one for one in decision.unused if one not in decision.invalid]
     usable = [one for one in usable if one not in decision.unused]
     record, outcomes = decision.record, set(decision.outcomes)
     changed = shown(key, record.value) != shown(key, current.value)
@@ -239,8 +242,10 @@ def decide(swarm, call, key, offers):
             continue
         member.offers.pop(key, None)
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
-        if offer.given is not None and offer in usable and swarm.current(key).value is not None:
-            swarm.reports[offer.member, key] = swarm.current(key).version, offer.given
+        if offer.is_report and compares_bases(key) and swarm.current(key).value is not None and (
+                offer in conflicting or (offer in usable and offer.given is not None)):
+            given = offer.value if offer.given is None else offer.given
+            swarm.reports[offer.member, key] = swarm.current(key).version, given
         if offer in usable and key in member.unread and offer not in decision.parked:
             note_taken(swarm, member, key, offer, is_sole_winner=changed and sum(
                 one.value == offer.value for one in usable) == 1)

@@ -39,6 +39,7 @@ class Decision:
     unused: tuple = ()  # offers
     merged: tuple = ()  # the offers that a parked conflict leaves out
     parked: tuple = ()
+    invalid: tuple = ()  # those of `unused` that break a rule of the key
 
 
 def voter(member, roster):
@@ -58,7 +59,7 @@ def decide(key, question, choose):
     decision = invalid and decide_among([one for one in question.offers if one not in invalid])
     if not decision:
         return Decision(question.current, ("rejected",))
-    return replace(decision, unused=(*decision.unused, *invalid))
+    return replace(decision, unused=(*decision.unused, *invalid), invalid=tuple(invalid))
 
 
 def decide_if_valid(key, question, choose):
