@@ -500,6 +500,11 @@ Revision History::seen_through(const Deed& deed, const Key& key) const {
   const Mutation& mutation = *deed.mutation;
   const Entry& entry = *std::ranges::find(mutation.entries, key, &Entry::key);
   const Revision seen = deed.blind.contains(key) ? kSeenEverything : revision_seen(mutation, entry);
+  // An offer that a round took counts as received, also before its agent has heard of that.
+  if (const auto present = records_.find(key); present != records_.end() &&
+                                               entry.base.after_offer != Hlc{} &&
+                                               is_won_by(*present->second, deed.agent))
+    return present->second->version;
   // The write's own commit is the head.
   return std::min(chronicle_->translate({mutation.context.epoch, seen}, epoch_),
                   Revision(head_.value() - 1));
