@@ -152,7 +152,7 @@ class Reports(RobotCase):
 
     def test_a_lagging_change_command_does_not_undo_a_later_read(self):
         robot = self.robot("robot", "--on-change",
-                           "cat >> seen; until rm go 2>/dev/null; do sleep 0.02; done")
+                           "cat >> seen; while [ -e seen ] && ! rm go 2>/dev/null; do sleep 0.02; done")
         versions = [self.edit("vector", position=position) for position in (1, 2, 3)]
         self.call(robot, "get", key="vector", at_least=versions[-1])
         (self.directory / "go").touch()
