@@ -51,7 +51,7 @@ AnswerIntake::Taken AnswerIntake::take_whole(const StateResponse& response, cons
   if (!response.answers.empty() && !make_room()) return {Progress::kNoRoom};
   std::vector<const Answer*> sorted;
   for (const Answer& answer : response.answers) sorted.push_back(&answer);
-  std::ranges::stable_sort(sorted, {}, &Answer::key);
+  if (sorted.size() > 1) std::ranges::stable_sort(sorted, {}, &Answer::key);
   Assembly assembly;
   for (std::size_t i = 0; i < sorted.size(); ++i) {
     const Answer& answer = *sorted[i];

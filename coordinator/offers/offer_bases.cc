@@ -38,9 +38,10 @@ Base base_of(const BaseContext& context, const RoundInput& input) {
   }
   base.offered =
       offer.basis.source == Source::kReplica ? Base::Offered::kAlways : Base::Offered::kIfNewer;
-  if (context.history.follows_own_offer(context.key, *context.present, input.agent) &&
+  if (seen < context.present->version &&
+      context.history.follows_own_offer(context.key, *context.present, input.agent) &&
       register_of(context.present.get()) != offer.value)
-    base.author.seen = std::max(seen, context.present->version);
+    base.author.seen = context.present->version;
   return base;
 }
 

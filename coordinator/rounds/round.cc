@@ -54,7 +54,8 @@ Offer Round::offer_of(const ListedAnswer& entry) const {
 }
 
 bool Round::misses(const AgentId& member) const {
-  return asking.places.contains(member) && answer_of(member) == nullptr;
+  const auto place = asking.places.find(member);
+  return place != asking.places.end() && !asking.answers[place->second].list;
 }
 
 bool Round::awaits(const AgentId& member) const {

@@ -104,6 +104,12 @@ struct Round {
     std::set<Key> mentioned;       // with `all`: reported even if no answer names them
     std::set<AgentId> late;        // members that answered after the reminder
     std::optional<Unsettled> unsettled;
+
+    void reserve(std::size_t members) {
+      roster.reserve(members);
+      places.reserve(members);
+      answers.reserve(members);
+    }
   };
 
   // A decided key that a late answer may amend.

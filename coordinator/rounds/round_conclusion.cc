@@ -365,7 +365,7 @@ void RoundService::note_early_decision(Swarm& swarm, const Round& round,
   swarm.early_decisions.add(std::move(decision), missing);
 }
 
-void RoundService::report_or_ask_again(Round round) {
+void RoundService::report_or_ask_again(Round&& round) {
   const Swarm& swarm = *swarms_.find(round.request.swarm);
   // In a round over all keys, more may have changed than one request can name.
   const bool time_left = step_.now() < round.request.deadline && !round.settling.stopped;

@@ -128,7 +128,7 @@ void RoundService::start_scheduled() {
   }
 }
 
-void RoundService::enqueue(Round round, const Status& admitted) {
+void RoundService::enqueue(Round&& round, const Status& admitted) {
   if (!admitted)
     return report(round, RoundOutcome::kUnchanged, admitted.error().code, admitted.error().text);
   if (swarms_.find(round.request.swarm) == nullptr && round.request.min_offers == 0)
@@ -202,7 +202,9 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
   }
   const bool hidden = has_private_keys(swarm, round);
   round.asking.outside.clear();
-  for (const AgentId& member : swarm.members.roster()) {
+  const std::vector<AgentId> members = swarm.members.roster();
+  round.asking.reserve(members.size());
+  for (const AgentId& member : members) {
     if (round.asking.places.contains(member)) continue;
     const Session* const session = step_.sessions().holder(round.request.swarm, member);
     const RightsPtr rights = session != nullptr
@@ -278,7 +280,7 @@ void RoundService::ask_after_wait(RoundId id) {
   to_ask_again_.push_back(std::move(round));
 }
 
-void RoundService::ask(Round round) {
+void RoundService::ask(Round&& round) {
   Swarm* const found = swarms_.find(round.request.swarm);
   round.phase = Round::Phase::kAsked;
   round.asking = {};

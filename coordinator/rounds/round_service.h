@@ -65,9 +65,9 @@ class RoundService {
   void start_scheduled();
   void store_schedules();
   // Queues the round, or reports why it was not admitted.
-  void enqueue(Round round, const Status& admitted);
+  void enqueue(Round&& round, const Status& admitted);
 
-  void ask(Round round);
+  void ask(Round&& round);
   void ask_member(const Round& round, const AgentId& member);
   // Adds the members that the round concerns and that are not in its roster yet.
   void extend_roster(const Swarm& swarm, Round& round);
@@ -117,7 +117,7 @@ class RoundService {
   // Decides again with a late answer, and commits the keys whose result changes.
   void amend_round(DecidedRound& decided);
 
-  void report_or_ask_again(Round round);
+  void report_or_ask_again(Round&& round);
   [[nodiscard]] RightsPtr caller_rights(const Swarm& swarm, const Round& round) const;
   void redact_reports(Round& round);
   void report(Round& round, RoundOutcome outcome, Code code, std::string text);

@@ -73,7 +73,7 @@ Status Rounds::add(Round& round, std::size_t each_max) {
   return {};
 }
 
-void Rounds::defer(Round round) {
+void Rounds::defer(Round&& round) {
   const auto place = std::find_if(waiting_.begin(), waiting_.end(), [&](const Round& other) {
     return other.request.priority < round.request.priority ||
            (other.request.priority == round.request.priority &&
@@ -98,7 +98,8 @@ std::size_t Rounds::abandon(const std::function<bool(const Round&)>& selected) {
 }
 
 std::optional<Round> Rounds::next_to_ask(Instant now) {
-  if (waiting_.empty() || open_.size() >= kAllRounds) return std::nullopt;
+  std::optional<Round> next;
+  if (waiting_.empty() || open_.size() >= kAllRounds) return next;
   std::vector<const Round*> ahead;
   ahead.reserve(open_.size());
   for (const auto& [id, round] : open_) ahead.push_back(&round);
@@ -109,18 +110,18 @@ std::optional<Round> Rounds::next_to_ask(Instant now) {
     const bool due = !waiting->request.poll_at || now >= *waiting->request.poll_at;
     if (due && open(waiting->request.swarm) < limits::kOpenRounds &&
         std::ranges::none_of(ahead, blocks)) {
-      Round round = std::move(*waiting);
+      next.emplace(std::move(*waiting));
       waiting_.erase(waiting);
-      return round;
+      break;
     }
     // A wait for offers can be long, so it does not spread to other keys through this round.
     if (std::ranges::none_of(ahead, [&](const Round* one) { return one->idles() && blocks(one); }))
       ahead.push_back(&*waiting);
   }
-  return std::nullopt;
+  return next;
 }
 
-void Rounds::start(Round round) {
+void Rounds::start(Round&& round) {
   WAGGLE_CHECK(round.id && !open_.contains(round.id) && !round.asking.roster.empty());
   const RoundId id = round.id;
   open_.emplace(id, std::move(round));
@@ -133,16 +134,16 @@ bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent, Memb
   if (round->is_settling())
     return round->misses(agent) &&
            round->settling.belated.try_emplace(agent, std::move(answer)).second;
-  if (!round->awaits(agent)) return false;
-  const bool first = round->misses(agent);
-  if (take_answer(*round, agent, std::move(answer)) && first &&
-      round->phase == Round::Phase::kReminded)
+  if (round->phase == Round::Phase::kReminded && round->misses(agent))
     round->asking.late.insert(agent);
-  return true;
+  return take_answer(*round, agent, std::move(answer));
 }
 
 bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer) {
-  if (round.misses(agent)) {
+  const auto place = round.asking.places.find(agent);
+  if (place == round.asking.places.end()) return false;
+  MemberAnswer& slot = round.asking.answers[place->second];
+  if (!slot.list) {
     ++round.asking.answered;
     round.asking.failed.erase(agent);
   } else if (round.awaits(agent)) {
@@ -158,7 +159,7 @@ bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer
   } else if (round.asking.offering.erase(agent) > 0 && --voters[round.voter(agent)] == 0) {
     voters.erase(round.voter(agent));
   }
-  round.asking.answers[round.asking.places.at(agent)] = std::move(answer);
+  slot = std::move(answer);
   return true;
 }
 

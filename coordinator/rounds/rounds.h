@@ -159,7 +159,7 @@ class Rounds {
   // shares a key with it.
   [[nodiscard]] std::optional<Round> next_to_ask(Instant now = Instant::never());
   // Puts a round from next_to_ask() back, until its `poll_at`.
-  void defer(Round round);
+  void defer(Round&& round);
   // Open rounds that lack offers and are due to poll.
   [[nodiscard]] std::vector<RoundId> due_polls(Instant now) const;
   // Open rounds whose silent members are due to be probed.
@@ -167,7 +167,7 @@ class Rounds {
   // Open rounds that have waited and now have enough offers.
   [[nodiscard]] std::vector<RoundId> done_waiting() const;
   // REQUIRES: round.asking.keys, roster and id are set.
-  void start(Round round);
+  void start(Round&& round);
   // The first answer of a member of the roster. False: no such round, or not in its roster. Of a
   // round that is over it is kept in `belated`.
   bool answer(RoundId id, const SwarmId& swarm, const AgentId& agent, MemberAnswer answer);

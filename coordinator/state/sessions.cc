@@ -45,6 +45,7 @@ Session& Sessions::open(Session session) {
   index_[opened.id] = by_peer_[opened.peer] = &opened;
   if (opened.role != Role::kClient) {
     holders_[{opened.swarm, opened.agent}] = by_nonce_[opened.nonce] = &opened;
+    holder_index_[{opened.swarm.value(), opened.agent.value()}] = &opened;
     ++holders_by_features_[opened.features];
     ++holders_by_swarm_[opened.swarm];
   } else {
@@ -62,6 +63,7 @@ void Sessions::close(SessionId id) {
   clients_.erase({session.process, session.holder_id(), id});
   if (session.role == Role::kClient) return;
   holders_.erase({session.swarm, session.agent});
+  holder_index_.erase({session.swarm.value(), session.agent.value()});
   by_nonce_.erase(session.nonce);
   if (--holders_by_features_[session.features] == 0) holders_by_features_.erase(session.features);
   if (--holders_by_swarm_[session.swarm] == 0) holders_by_swarm_.erase(session.swarm);
@@ -100,7 +102,7 @@ Session* Sessions::by_nonce(const SwarmId& swarm, Nonce nonce) {
 }
 
 Session* Sessions::holder(const SwarmId& swarm, const AgentId& agent) {
-  return indexed_session(holders_, {swarm, agent});
+  return indexed_session(holder_index_, {swarm.value(), agent.value()});
 }
 
 Session* Sessions::of_process(const SwarmId& swarm, const AgentId& agent, Incarnation process) {

@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string_view>
 #include <tuple>
 #include <unordered_map>
 #include <utility>
@@ -152,6 +153,14 @@ class Sessions {
   [[nodiscard]] std::uint64_t ended_count() const { return ended_count_; }
 
  private:
+  using Names = std::pair<std::string_view, std::string_view>;  // of a swarm and an agent
+  struct NamesHash {
+    std::size_t operator()(const Names& names) const {
+      const std::hash<std::string_view> hash;
+      return (31 * hash(names.first)) + hash(names.second);
+    }
+  };
+
   Beat beat_;
   std::map<SessionId, Session> by_id_;
   std::vector<Session> ended_;
@@ -162,6 +171,7 @@ class Sessions {
   std::unordered_map<PeerId, Session*> by_peer_;
   std::unordered_map<Nonce, Session*> by_nonce_;  // without clients, which receive no broadcasts
   std::map<std::pair<SwarmId, AgentId>, Session*> holders_;
+  std::unordered_map<Names, Session*, NamesHash> holder_index_;
   std::map<std::tuple<Incarnation, AgentId, SessionId>, Session*> clients_;  // with holder_id()
   std::map<std::uint64_t, std::size_t> holders_by_features_;
   std::map<SwarmId, std::size_t> holders_by_swarm_;

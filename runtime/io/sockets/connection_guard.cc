@@ -236,7 +236,6 @@ void ConnectionGuard::shut_down(int connection, Connection& entry) {
 // ---- from any thread ---------------------------------------------------------------------------
 
 bool ConnectionGuard::is_refused(int connection) const {
-  if (!has_refused_) return false;
   const std::lock_guard lock(mutex_);
   const auto entry = connections_.find(connection);
   return entry != connections_.end() &&

@@ -68,6 +68,7 @@ class ConnectionGuard {
 
   // True if the connection is open only to be told that there is no room for it.
   [[nodiscard]] bool is_refused(int connection) const;
+  [[nodiscard]] bool has_refused() const { return has_refused_; }
   // It did so; beyond kInVain it is ended.
   void in_vain(int connection);
   // Ends the socket's connections whose send buffer is full.

@@ -103,7 +103,6 @@ void ZmqCoordinatorTransport::take_router() {
 void ZmqCoordinatorTransport::put(PeerId peer, Frame frame, std::optional<LinkHeader> forwarded,
                                   Periodic periodic) {
   counters_.bytes_in += frame.size();
-  const int connection = frame.connection();
   const auto [entry, added] = inboxes_.try_emplace(peer);
   Inbox& inbox = entry->second;
   const bool has_relays = !options_.relays.accepted.empty();
@@ -116,6 +115,8 @@ void ZmqCoordinatorTransport::put(PeerId peer, Frame frame, std::optional<LinkHe
     inbox.forwarded = std::move(forwarded);
   }
   FrameInbox& frames = inbox.frames;
+  // Finding the connection is costly, and only an inbox that has frames overflows.
+  const int connection = frames.empty() ? -1 : frame.connection();
   inbox_bytes_ -= frames.footprint();
   if (periodic != Periodic::kNo && periodic == inbox.last && !frames.empty()) frames.drop_last();
   // Relays bring too many peers for a full inbox each. One small frame keeps a session alive.
@@ -168,7 +169,7 @@ std::size_t ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox
   inbox_bytes_ -= inbox.frames.footprint();
   const Frame frame = inbox.frames.take();
   inbox_bytes_ += inbox.frames.footprint();
-  if (guard_->is_refused(frame.connection())) {
+  if (guard_->has_refused() && guard_->is_refused(frame.connection())) {
     refuse(peer, frame,
            {Code::kOverloaded, 1'000,
             std::string(options_.relays.is_relay ? "the relay" : "the coordinator") +
