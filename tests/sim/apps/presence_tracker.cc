@@ -33,6 +33,7 @@ class PresenceTracker final : public Application {
   struct Tracker {
     std::map<RequestId, presence::Move> updates;  // without a position: removed
     std::map<std::string, Positions> views;       // by watch
+    RequestId answered;                           // the last update that succeeded
   };
 
   static std::string watch_name(const std::string& around) { return "w" + around; }
@@ -81,6 +82,12 @@ class PresenceTracker final : public Application {
     truth_.story.count("presence updates");
   }
 
+  // A private entity cannot be restored after a reconnect while the disk has no room at all.
+  [[nodiscard]] bool is_lost_for_lack_of_room(const presence::WatchEvent& event) const {
+    return event.kind == presence::EventKind::kLost && is_shy(event.sighting.entity) &&
+           truth_.chronicle.ran_out_of_room && event.text.ends_with("the disk is full");
+  }
+
   void observe(std::size_t n, const Delivery& delivery) override {
     Tracker& tracker = trackers_[n];
     // A call that was sent takes effect even if it times out.
@@ -89,8 +96,13 @@ class PresenceTracker final : public Application {
       tracker.updates.erase(failure->request);
     const auto* batch = get_if<PresenceDelivery>(&delivery);
     if (batch == nullptr || world_.agent(n).link() == Link::kEnded) return;
+    if (tracker.updates.contains(batch->request)) tracker.answered = batch->request;
     for (const presence::WatchEvent& event : batch->response->events) {
-      if (!replay_event(event, tracker.views[event.watch]))
+      if (is_lost_for_lack_of_room(event))
+        std::erase_if(tracker.updates, [&](const auto& update) {
+          return update.first <= tracker.answered && update.second.entity == event.sighting.entity;
+        });
+      else if (!replay_event(event, tracker.views[event.watch]))
         truth_.found("presence",
                      fmt::format("{}: watch '{}' has an impossible event for '{}' {}", name(n),
                                  event.watch, event.sighting.entity, event.text));
