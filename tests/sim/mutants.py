@@ -186,11 +186,12 @@ MUTANTS = [
         ("agent/claims/claim_client.cc", "!held_before && own_.held().contains(result.pattern)",
          "false")],
      "plan.guarantees"),
-    ("a spent offer is not recognized when it arrives again", "", [
-        ("coordinator/rounds/round_answers.cc", "last != nullptr && last->covers(id)", "false")]),
+    ("a spent offer is forgotten before its agent confirms it", "", [
+        ("coordinator/offers/spent_offers.cc", "spent.outcome.hlc >= heartbeat.oldest_offer",
+         "false")]),
     ("an offer that was spent during its round is weighed", "", [
-        ("coordinator/rounds/round_settlement.cc",
-         "question.answers[i].kind = AnswerKind::kBehind;", ";")]),
+        ("coordinator/rounds/round_settlement.cc", "spent != nullptr && spent->covers(id)",
+         "false")]),
     ("spent offers are forgotten at a start", "", [
         ("coordinator/offers/spent_offers.cc", "read_row(row.value);", ";")]),
     ("a lost outcome is not repeated", "", [
@@ -210,8 +211,8 @@ MUTANTS = [
         ("agent/rounds/offer_bases.cc", "known != nullptr && known->reported == reported",
          "false")]),
     ("a put does not supersede its agent's offer", "", [
-        ("agent/rounds/standing_offers.cc",
-         "held != nullptr && held->state != State::kWithdrawn && !held->read_since", "false")]),
+        ("coordinator/offers/spent_offers.cc",
+         "add_superseded(process, entry.key, entry.base.after_offer, {}, version)", "false")]),
     ("an offer stands after its outcome", "", [
         ("agent/rounds/round_responder.cc", "offers_.remove(outcome.key);", ";")]),
 ]

@@ -5,9 +5,9 @@
 //   that one
 //
 // A mutant is found when a checker says something or a check of the cores ends the process; both
-// are looked for in a process of its own. Before the mutants the same seeds are run without any, so
-// that what is found is theirs. Exit codes: 0 each was found; 1 one was not, or something was found
-// without one; 2 wrong arguments.
+// are looked for in a process of its own. The seed that finds one is run again without it, so
+// that what is found is the mutant's. Exit codes: 0 each was found; 1 one was not, or something was
+// found without one; 2 wrong arguments.
 
 #include <charconv>
 #include <chrono>
@@ -44,7 +44,6 @@ constexpr Mutant kMutants[] = {
 #include "mutants.inc"
 };
 constexpr int kMutantCount = static_cast<int>(std::size(kMutants));
-constexpr std::uint64_t kSeedsWithout = 60;
 
 // What a child leaves behind, however it ends.
 struct Trail {
@@ -52,8 +51,8 @@ struct Trail {
   char found[160] = {};    // what was found in it; empty: nothing
 };
 
-void look(std::uint64_t seeds, Trail& trail) {
-  for (trail.seed = 1; trail.seed <= seeds; ++trail.seed) {
+void look(std::uint64_t first, std::uint64_t last, Trail& trail) {
+  for (trail.seed = first; trail.seed <= last; ++trail.seed) {
     const Plan plan = Plan::drawn(trail.seed);
     if (planted_now != 0 && !kMutants[planted_now - 1].can_show(plan)) continue;
     RunOptions options;
@@ -74,7 +73,7 @@ struct Found {
   std::string how;
 };
 
-Found find(int mutant, std::uint64_t seeds) {
+Found find(int mutant, std::uint64_t first, std::uint64_t last) {
   void* shared =
       mmap(nullptr, sizeof(Trail), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (shared == MAP_FAILED) std::abort();
@@ -84,7 +83,7 @@ Found find(int mutant, std::uint64_t seeds) {
   if (child == 0) {
     planted_now = mutant;
     (void)!freopen("/dev/null", "w", stderr);  // a check that ends the process says so at length
-    look(seeds, *trail);
+    look(first, last, *trail);
     _exit(0);
   }
   int status = 0;
@@ -101,7 +100,7 @@ Found find(int mutant, std::uint64_t seeds) {
 
 bool show(int mutant, std::uint64_t seeds) {
   const auto started = std::chrono::steady_clock::now();
-  const Found found = find(mutant, seeds);
+  const Found found = find(mutant, 1, seeds);
   const double seconds =
       std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
   const Mutant& of = kMutants[mutant - 1];
@@ -109,16 +108,14 @@ bool show(int mutant, std::uint64_t seeds) {
               found.seed ? fmt::format("seed {:>5}", found.seed).c_str() : " NOT FOUND", seconds,
               found.how.c_str());
   std::fflush(stdout);
-  return found.seed != 0;
+  if (found.seed == 0) return false;
+  const Found without = find(0, found.seed, found.seed);
+  if (without.seed != 0)
+    std::printf("   that seed also fails without the mutant: %s\n", without.how.c_str());
+  return without.seed == 0;
 }
 
 int run(std::uint64_t seeds, int only) {
-  const Found without = find(0, std::min(seeds, kSeedsWithout));
-  if (without.seed != 0) {
-    std::printf("seed %llu finds something without a mutant: %s\n",
-                static_cast<unsigned long long>(without.seed), without.how.c_str());
-    return 1;
-  }
   int missed = 0;
   for (int mutant = 1; mutant <= kMutantCount; ++mutant)
     if (only == 0 || only == mutant) missed += show(mutant, seeds) ? 0 : 1;
