@@ -56,7 +56,11 @@ class Member:
         if key in self.unconfirmed:
             self.received[key] = self.unconfirmed.pop(key)
             self.bases.pop(key, None)
-            self.doubts.pop(key, None)
+            # The confirmation may arrive before or after the refusal of a later write.
+            if key in self.doubts and any(one.state == "refused" for one in self.received[key].own):
+                self.doubts[key] = None
+            else:
+                self.doubts.pop(key, None)
             self.wrote_last.discard(key)
 
     def knows_own_write(self, key, seen):
