@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/reading/kept_values.h"
 #include "agent/reading/view.h"
 #include "resolver/overwrite.h"
 
@@ -82,7 +81,7 @@ std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {
         {entry.key, replaces_value(entry.op), std::holds_alternative<DeleteOp>(entry.op)});
     writes.back().resolves = writes.back().whole && std::holds_alternative<SettleOp>(entry.op);
     const auto* replacement = std::get_if<ReplaceOp>(&entry.op);
-    if (replacement != nullptr && agent_core::is_collection(replacement->type))
+    if (replacement != nullptr && replacement->type != ValueType::kRegister)
       writes.back().replacement = *replacement;
   }
   return writes;

@@ -20,7 +20,7 @@ struct Observed {
     Key key;             // empty: the commit wrote keys of a tree
     bool whole = false;  // the caller chose the whole value that resulted
     bool deleted = false;
-    std::optional<ReplaceOp> replacement{};  // if later removals need its elements
+    std::optional<ReplaceOp> replacement{};  // if later removals or edits depend on its elements
     Revision revision{};
     bool resolves = false;  // it chose the value in a parked conflict
   };

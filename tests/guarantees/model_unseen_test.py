@@ -2,7 +2,7 @@
 
 import program
 from model.check import compare
-from model.steps import LIBRARIES, Actor, Setup, Step
+from model.steps import LIBRARIES, Actor, RevisionAfter, Setup, Step
 
 REGISTERS = ("lww", "keep", "manual", "merge", "vector")
 
@@ -41,6 +41,15 @@ class UnseenChangeTest(program.Case):
         self.check((writer,), [("eve", incr), (writer, call("get", key)),
                                ("eve", call("delete", key)), (writer, incr),
                                (writer, {**incr, "if_unchanged": True})])
+
+    def test_a_text_that_its_writer_restores_as_empty_can_be_edited_without_a_read(self):
+        key, writer = "app/open/text", "typescript"
+        self.check((writer,), [("eve", call("append", key, text="a")),
+                               ("eve", call("erase", key, at=0, count=1)),
+                               ("eve", call("append", key, text="b")),
+                               (writer, call("restore", key, at=RevisionAfter(2))),
+                               (writer, call("append", key, text="cd")),
+                               (writer, call("insert", key, at=1, text="e"))])
 
     def test_writes_before_the_first_connection_have_not_seen_later_commits(self):
         older, later = [], []
