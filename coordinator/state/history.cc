@@ -107,7 +107,7 @@ void History::add_offer(const Key& key, const Offer& offer, const std::shared_pt
   const OfferBasis& basis = offer.basis;
   const AgentId& agent = offered->writer.agent;
   for (const RecordPtr& one : before | std::views::reverse) {
-    if (one->version <= offer.based_on || one->writer.agent != agent || one->as_put) continue;
+    if (one->version <= offer.based_on || one->writer.agent != agent) continue;
     const bool later = one->writer.incarnation == basis.own.incarnation
                            ? one->writer.seq > std::max(basis.own.seq, basis.last_write)
                            : one->hlc > offer.hlc;

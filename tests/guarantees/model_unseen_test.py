@@ -51,6 +51,15 @@ class UnseenChangeTest(program.Case):
                                (writer, call("append", key, text="cd")),
                                (writer, call("insert", key, at=1, text="e"))])
 
+    def test_a_put_takes_back_a_patch_between_an_offer_and_its_round(self):
+        key, writer = "app/open/merge", "json_lines"
+        sync = {"op": "sync", "keys": [key], "timeout": "10m"}
+        self.check((writer,), [("eve", call("offer", key, value={"a": 2, "b": 2})), ("eve", sync),
+                               (writer, call("put", key, value={"a": 0, "b": 0})),
+                               (writer, call("offer", key, value={"a": 1, "b": 0})),
+                               (writer, call("patch", key, patch={"b": 1})), (writer, sync),
+                               (writer, call("put", key, value={"a": 1, "b": 0}))])
+
     def test_writes_before_the_first_connection_have_not_seen_later_commits(self):
         older, later = [], []
         for writer, kinds in zip(LIBRARIES, (REGISTERS[:3], REGISTERS[2:]), strict=True):
