@@ -1,7 +1,7 @@
 """Counts the instructions that a coordinator executes for each kind of request, under callgrind.
 
-Unlike times, the counts hardly depend on the machine's load. With a second program, it fails if the
-first one needs over 3% more than that.
+Periodic work is counted too, so a busy machine adds a few percent. With a second program, it fails
+if the first one needs over 3% more than that.
 """
 
 import argparse
@@ -126,10 +126,13 @@ def conflict_round(members: int) -> Callable[[Swarm], Load]:
 def presence(swarm: Swarm) -> Load:
     mover, watcher = swarm.join(), swarm.join()
     watcher.call("presence_watch", watch="all", space="yard", position=[0, 0], radius=1000)
+    names = [f"robot-{number}" for number in range(100)]
 
     def run(number: int) -> None:
-        mover.call("presence_set", space="yard", entity="robot", position=[number, 0])
-        watcher.wait_for(lambda event: event["event"] == "presence")
+        mover.call("presence_set", space="yard", entities=[
+            {"entity": name, "position": [number, row]} for row, name in enumerate(names)])
+        for _ in names:
+            watcher.wait_for(lambda event: event["event"] in ("enter", "move"))
     return run
 
 
@@ -137,7 +140,7 @@ def presence(swarm: Swarm) -> Load:
 LOADS: dict[str, tuple[Callable[[Swarm], Load], int]] = {
     "put": (put, 400), "lock": (lock, 200), "task": (task, 200), "join": (join, 50),
     "round.1": (conflict_round(1), 300), "round.100": (conflict_round(100), 30),
-    "presence": (presence, 200)}
+    "presence.100": (presence, 100)}
 
 
 @contextmanager
