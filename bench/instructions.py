@@ -39,7 +39,7 @@ class Process:
         stack.callback(self.popen.kill)
         self._ids = itertools.count()
 
-    def wait_for(self, matches: Callable[[Event], bool]) -> Event:
+    def wait_for(self, matches: Callable[[Event], object]) -> Event:
         assert self.popen.stdout
         for event in map(json.loads, self.popen.stdout):
             if event.get("ok") is False:

@@ -151,8 +151,8 @@ class Reports(RobotCase):
         self.assertEqual(self.value("merge"), {"position": 49, "battery": 100, "goal": "dock"})
 
     def test_a_lagging_change_command_does_not_undo_a_later_read(self):
-        robot = self.robot("robot", "--on-change",
-                           "cat >> seen; while [ -e seen ] && ! rm go 2>/dev/null; do sleep 0.02; done")
+        command = "cat >> seen; while [ -e seen ] && ! rm go 2>/dev/null; do sleep 0.02; done"
+        robot = self.robot("robot", "--on-change", command)
         versions = [self.edit("vector", position=position) for position in (1, 2, 3)]
         self.call(robot, "get", key="vector", at_least=versions[-1])
         (self.directory / "go").touch()
