@@ -161,6 +161,7 @@ std::vector<DetachedPart> Ledger::detach_parts(Change& change) const {
   record->value = std::move(split->rest);
   record->content = content_hash(*record->value);
   record->as_put = false;
+  record->prepared.reset();  // it yields the inline value, whose hash a stub shares
   change.record = std::move(record);
   return std::move(split->parts);
 }

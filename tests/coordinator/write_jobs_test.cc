@@ -13,7 +13,9 @@
 #include <fmt/format.h>
 
 #include "coordinator/limits.h"
+#include "crdt/stub.h"
 #include "crdt/value_delta.h"
+#include "protocol/detached.h"
 #include "protocol/messages/admin.h"
 #include "protocol/packed_mutations.h"
 #include "tests/coordinator/bench_of_rounds.h"
@@ -244,6 +246,21 @@ BOOST_FIXTURE_TEST_CASE(a_large_delta_is_prepared_for_its_group_and_its_base_onl
                   encode_delta(*base.value, *second->value, packing)));
   close();
   BOOST_TEST(second->prepared.expired());
+}
+
+BOOST_FIXTURE_TEST_CASE(the_delta_of_a_detached_value_yields_its_stub, JobBench) {
+  const auto record = [&] { return core.swarm(SwarmId("s"))->find(Key("k")); };
+  const std::string padding(40 * kInlineBytes, '.');
+  write("a", text("k", "first" + padding));
+  const RecordPtr first = record();
+  Entry detached = text("k", "second" + padding);
+  detached.metadata[kDetachMetadata] = kDetachWanted;
+  write("a", detached);
+  finish_all();
+  const RecordPtr second = record();
+  BOOST_REQUIRE(stub_of(register_in(second.get())).has_value());
+  BOOST_TEST((delta_between(*first, *second, Packing::kAuto) ==
+              encode_delta(*first->value, *second->value, Packing::kAuto)));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_write_has_a_bounded_number_of_jobs, JobBench) {
