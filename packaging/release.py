@@ -98,7 +98,7 @@ class Release:
             passed = self.passed(step)
             state = "passed" if len(passed) == len(commands) else "pending"
             spent = duration(sum(passed)) if passed else ""
-            print(f"{step:9} {state:8} {len(passed):2} of {len(commands):<2} {spent:>12}".rstrip())
+            print(f"{step:12} {state:8} {len(passed):2} of {len(commands):<2} {spent:>12}".rstrip())
 
 
 def main() -> None:
