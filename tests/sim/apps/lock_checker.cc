@@ -21,7 +21,7 @@ void LockChecker::on_restore() {
 
 void LockChecker::on_command(const AgentSeen& agent, const Command& command) {
   if (const auto* write = get_if<WriteCommand>(&command); write && write->fence)
-    last_writes_[write->fence] = truth_.ledger.of_agent(agent.id).back();
+    last_writes_[{agent.index, write->fence}] = truth_.ledger.of_agent(agent.id).back();
   const auto* claim = get_if<ClaimCommand>(&command);
   if (claim == nullptr || claim->pattern != pattern_) return;
   Process& process = processes_[agent.index];
@@ -29,7 +29,8 @@ void LockChecker::on_command(const AgentSeen& agent, const Command& command) {
   if (claim->verb != ClaimVerb::kRelease) return;
   const auto holder = process.holders.extract(claim->caller);
   if (holder && holder.mapped().restores == truth_.restores) process.released.insert(claim->token);
-  if (const auto write = last_writes_.find(claim->token); write != last_writes_.end())
+  if (const auto write = last_writes_.find({agent.index, claim->token});
+      write != last_writes_.end())
     released_writes_[std::stoull(claim->checkpoint.value().bytes)] = write->second;
 }
 

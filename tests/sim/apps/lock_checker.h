@@ -48,8 +48,9 @@ class LockChecker final : public Checker {
   void check_record(const RecordPtr& record);
 
   std::string pattern_;
-  std::map<std::size_t, Process> processes_;              // by agent
-  std::map<FenceToken, const Deed*> last_writes_;         // made under each token
+  std::map<std::size_t, Process> processes_;  // by agent
+  // By agent and token, since a restore with a stopped clock can repeat a token.
+  std::map<std::pair<std::size_t, FenceToken>, const Deed*> last_writes_;
   std::map<std::uint64_t, const Deed*> released_writes_;  // by the checkpoint of the release
   std::map<std::string, std::uint64_t> checkpoints_;      // the newest committed, by token
   std::set<std::uint64_t> abandoned_;  // checkpoints of failed calls, which may apply at any time
