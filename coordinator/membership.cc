@@ -134,9 +134,11 @@ void Membership::join(const Received& received, const Hello& hello, bool may_pro
                                    hello.agent.value()));
     return;
   }
-  // An agent that was away during the deletion ends as the attached ones did.
-  if (const SwarmRow* row = swarms_.row_of(hello.swarm);
-      row != nullptr && row->deleted && hello.cursor.epoch && hello.cursor.revision <= row->head)
+  // An agent that was away during the deletion ends as the attached ones did. A swarm without a
+  // commit is also removed when it is merely unused.
+  if (const SwarmRow* row = swarms_.row_of(hello.swarm); row != nullptr && row->deleted &&
+                                                         row->head && hello.cursor.epoch &&
+                                                         hello.cursor.revision <= row->head)
     return step_.refuse_hello(
         peer, Code::kNotFound,
         fmt::format("swarm '{}' was deleted; to create it again, write to it or start an agent "

@@ -41,6 +41,23 @@ BOOST_AUTO_TEST_CASE(a_recreated_swarm_repeats_no_write_token_or_deletion) {
   BOOST_TEST(bench.core.swarms().size() == 1u);
 }
 
+BOOST_AUTO_TEST_CASE(an_observer_returns_to_a_swarm_that_was_removed_as_unused) {
+  CoreBench bench;
+  Hello hello = CoreBench::hello("watcher", 1, Role::kObserver);
+  const auto greet = [&](const char* peer) {
+    bench.receive(peer, hello);
+    bench.close();
+    bench.close();  // the channel opens first
+  };
+  greet("first");
+  BOOST_REQUIRE(bench.to<Welcome>("first") != nullptr);
+  hello.cursor = {bench.to<Welcome>("first")->epoch, {}};
+  for (int left = 600; left > 0 && !bench.core.swarms().empty(); --left) bench.wait(1'000);
+  BOOST_REQUIRE(bench.core.swarms().empty());
+  greet("again");
+  BOOST_TEST((bench.to<Welcome>("again") != nullptr));
+}
+
 BOOST_AUTO_TEST_CASE(deletion_needs_the_administer_permission) {
   auto access = std::make_shared<AccessRules>();
   BOOST_REQUIRE(access->add({.agents = {"*"}, .allow = {Act::kRead, Act::kWrite}}));
