@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import functools
 import importlib.util
 import itertools
 import operator
@@ -686,13 +687,20 @@ class CleanUpTest(SaverCase):
 
     def test_a_subgraph_restores_an_expired_thread_but_not_a_deleted_one(self):
         def pause_after(*steps, ttl="1h"):
+            saver, saved = self.opened(thread_ttl=ttl), []
+            put_writes = saver.put_writes
+            saver.put_writes = functools.wraps(put_writes)(
+                lambda *arguments: saved.append(put_writes(*arguments)))
+
             def slow(state):
+                # LangGraph does not wait for them, and a prune holds the thread against them.
+                self.until(lambda: len(saved) == 2, "the pending writes of both graphs' inputs")
                 for step in steps:
                     step()
 
             inner = StateGraph(State).add_sequence([("slow", slow), ("send", lambda state: {})])
             inner = inner.add_edge(START, "slow").compile(interrupt_before=["send"])
-            graph = one_step(self.opened(thread_ttl=ttl), inner)
+            graph = one_step(saver, inner)
             graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
             return graph.get_state(CONFIG).next
 
