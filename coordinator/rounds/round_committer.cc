@@ -160,8 +160,7 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, Settlement& settlemen
 
 bool RoundCommitter::park_offers(RoundId round, Settlement& settlement,
                                  const Settlement::Weighed& weighed, const Record* current) {
-  Settlement::Named& named =
-      *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
+  Settlement::Named& named = settlement.named[settlement.index_of(weighed.key)];
   const auto is_parked = [&](std::size_t i) {
     const RoundInput& input = weighed.inputs[i];
     return input.kind != AnswerKind::kOffer ||
@@ -284,8 +283,7 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
                                      const Settlement::Weighed& weighed) {
   const bool by_version = step_.policy(weighed.key.value()).strategy == Strategy::kVector;
   if (!weighed.merges && !by_version) return;
-  const Settlement::Named& named =
-      *std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key);
+  const Settlement::Named& named = settlement.named[settlement.index_of(weighed.key)];
   if (!named.decided) return;
   const RecordPtr current = ledger_.find(weighed.key);
   if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;

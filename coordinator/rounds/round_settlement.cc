@@ -105,6 +105,11 @@ bool Settlement::Weighed::parks(std::size_t input) const {
                                    : std::ranges::binary_search(disputed, input));
 }
 
+std::size_t Settlement::index_of(const Key& key) const {
+  return static_cast<std::size_t>(std::ranges::lower_bound(named, key, {}, &Named::key) -
+                                  named.begin());
+}
+
 bool Settlement::includes_offers(const Named& key) const {
   return (key.skipped.total() > 0 || joined.contains(key.key)) && !unused.contains(key.key) &&
          key.decided && key.left_out.empty();

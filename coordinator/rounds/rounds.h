@@ -121,6 +121,7 @@ struct Settlement {
   bool complete = false;               // no other one is left
   bool refused = false;                // the commit gate has refused a value
 
+  [[nodiscard]] std::size_t index_of(const Key& key) const;  // REQUIRES: it is in `named`
   // True if the decided value includes every offer for the key.
   [[nodiscard]] bool includes_offers(const Named& key) const;
 };
