@@ -132,6 +132,16 @@ std::optional<ThreeWay> merge_three_way(const Register& base, const Register& ou
   return merged;
 }
 
+std::optional<Register> apply_change(const Register& known, const Register& from,
+                                     const Register& to, const MergeRule& rule) {
+  // A disputed move would take all of `to`, and not only its change.
+  std::optional<ThreeWay> merged = merge_three_way(
+      from, known, to,
+      {.favor = MergeFavor::kTheirs, .array_keys = rule.array_keys, .legacy_moves = true});
+  if (!merged) return std::nullopt;
+  return std::move(merged->value);
+}
+
 Result<Register> merge_sides(const ParkedConflict& conflict) {
   // From nothing a removal would look like an addition of the other side.
   if (!conflict.ancestor)

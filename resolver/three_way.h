@@ -28,6 +28,11 @@ struct ThreeWay {
                                                       const Register& theirs,
                                                       const MergeRule& rule = {});
 
+// `known` with the change from `from` to `to`, which wins where they overlap. Of `rule`, only the
+// array keys apply. Empty if the values cannot be merged.
+[[nodiscard]] std::optional<Register> apply_change(const Register& known, const Register& from,
+                                                   const Register& to, const MergeRule& rule);
+
 // All sides of a conflict in one value. REQUIRES: there are sides. Errors: kConflict where two of
 // them changed the same of what they began from, with the place; where that is not known; and where
 // a side is a deletion.

@@ -98,7 +98,7 @@ RecordPtr set_ancestor(const BaseContext& context, const Policy& policy, Base ba
   return ancestor;
 }
 
-// What stands in for the previous report of an agent that has made none: an object has no fields.
+// An agent's first report of a JSON object is compared with an empty object. Null for other values.
 RecordPtr before_first_report(const Register& reported) {
   static const RecordPtr kEmpty = [] {
     auto record = std::make_shared<Record>();
@@ -126,12 +126,9 @@ void keep_only_changes(const BaseContext& context, const Policy& policy, const R
   if (!previous) previous = before_first_report(reported);
   if (!ancestor) input.earlier_offer = previous;
   if (!ancestor || !previous || ancestor->content == previous->content) return;
-  // A disputed move would take the whole report, and so drop the fields of others.
-  const MergeRule rule{
-      .favor = MergeFavor::kTheirs, .array_keys = policy.merging.array_keys, .legacy_moves = true};
-  if (auto changed = merge_three_way(*register_in(previous.get()), *register_in(ancestor.get()),
-                                     reported, rule))
-    reported = std::move(changed->value);
+  if (auto changed = apply_change(*register_in(ancestor.get()), *register_in(previous.get()),
+                                  reported, policy.merging))
+    reported = *std::move(changed);
 }
 
 // True if the round compares the offers by their bases first, and only then by their timestamps.

@@ -208,9 +208,9 @@ bool RoundCommitter::replace_side(const Key& key, const RoundInput& input,
   // A report has only its changes since the parked one.
   for (const ConflictSide& one : parked->sides | std::views::drop(1))
     if (input.is_report && ancestor && one.value && is_earlier(one))
-      if (auto both = merge_three_way(*ancestor, *one.value, input.offer.value,
-                                      {.favor = MergeFavor::kTheirs, .legacy_moves = true}))
-        side.value = std::move(both->value);
+      if (auto both = apply_change(*one.value, *ancestor, input.offer.value,
+                                   step_.policy(key.value()).merging))
+        side.value = std::move(both);
   ParkedConflict update;
   update.key = key;
   update.ancestor = ancestor;

@@ -31,7 +31,7 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
       observers_(observers),
       state_(std::move(row)),
       writers_(id()),
-      history_(id()),
+      history_(id(), [&step](const Key& key) { return step.policy(key.value()).merging; }),
       encoder_(id()),
       published_(head()),
       row_dirty_(step.epoch_is_new() || (state_.row().aux_outdated && step.writable())) {

@@ -84,19 +84,16 @@ std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
 
-std::shared_ptr<Record> with_change(const Record& known, const Record& from, const Record& to) {
+std::shared_ptr<Record> with_change(const Record& known, const Record& from, const Record& to,
+                                    const MergeRule& rule) {
   if (register_in(&known) == nullptr || register_in(&from) == nullptr ||
       register_in(&to) == nullptr)
     return nullptr;
-  MergeRule rule;
-  rule.favor = MergeFavor::kTheirs;
-  // A disputed move would take all of `to`, including the changes that the author has not seen.
-  rule.legacy_moves = true;
-  const std::optional<ThreeWay> patched =
-      merge_three_way(*register_in(&from), *register_in(&known), *register_in(&to), rule);
+  std::optional<Register> patched =
+      apply_change(*register_in(&known), *register_in(&from), *register_in(&to), rule);
   if (!patched) return nullptr;
   auto next = std::make_shared<Record>(known);
-  next->value = patched->value;
+  next->value = *std::move(patched);
   next->content = content_hash(*next->value);
   next->signature = nullptr;
   return next;
@@ -170,12 +167,12 @@ void StoredOffers::note_write(const Key& key, const Record& written, std::vector
 }
 
 void StoredOffers::fold(const Key& key, const Versions& versions, std::size_t leaving,
-                        std::vector<Row>& rows) {
+                        const MergeRule& rule, std::vector<Row>& rows) {
   const Record& written = *versions[leaving - 1];
   const RecordPtr offer = find(key, written.writer.agent);
   if (!offer || written.version <= complete_through(*offer)) return;
   if (const Revision needed = next_write(*offer); needed && needed < written.version) return;
-  const auto next = with_change(*offer, *versions[leaving], written);
+  const auto next = with_change(*offer, *versions[leaving], written, rule);
   if (!next) return;
   next->writer = written.writer;
   next->metadata.erase(kNextWrite);

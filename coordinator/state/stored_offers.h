@@ -7,6 +7,7 @@
 
 #include "coordinator/state/version_chains.h"
 #include "protocol/row.h"
+#include "resolver/merge_rule.h"
 
 namespace waggle {
 
@@ -25,7 +26,8 @@ class StoredOffers {
   // The byte bound drops versions without a fold(), so an offer names the next one that it needs.
   void note_write(const Key& key, const Record& written, std::vector<Row>& rows);
   // Applies the change that replaced `versions[leaving]` to its writer's earlier offer.
-  void fold(const Key& key, const Versions& versions, std::size_t leaving, std::vector<Row>& rows);
+  void fold(const Key& key, const Versions& versions, std::size_t leaving, const MergeRule& rule,
+            std::vector<Row>& rows);
 
   [[nodiscard]] RecordPtr find(const Key& key, const AgentId& agent) const;
   [[nodiscard]] RecordPtr find_report(const Key& key, const AgentId& agent) const;
@@ -59,6 +61,6 @@ void set_next_write(Record& offer, Revision version);
 [[nodiscard]] Revision complete_through(const Record& offer);
 // Null if the values cannot be merged.
 [[nodiscard]] std::shared_ptr<Record> with_change(const Record& known, const Record& from,
-                                                  const Record& to);
+                                                  const Record& to, const MergeRule& rule);
 
 }  // namespace waggle

@@ -12,6 +12,8 @@ POLICIES += "".join(f'[[policy]]\nprefix = "{s}-lww"\nstrategy = "{s}"\notherwis
 POLICIES += '[[policy]]\nprefix = "merge-manual"\nstrategy = "merge"\notherwise = "manual"\n'
 POLICIES += '[[policy]]\nprefix = "late"\nlate_write = "apply"\n'
 POLICIES += '[[policy]]\nprefix = "short"\nstrategy = "merge"\nhistory = 1\n'
+POLICIES += ('[[policy]]\nprefix = "keyed"\nstrategy = "merge"\nhistory = 2\n'
+             'merge_keys = ["/tasks=id"]\n')
 TODO = {"api": "todo", "ui": "todo"}
 
 
@@ -327,6 +329,22 @@ class Offers(OfferCase):
         self.put("short", {**TODO, "api": "done"})
         self.assertEqual(self.offer("short", {"api": "tested", "ui": "done"}), "resolved")
         self.assertEqual(self.value("short"), {**TODO, "api": "tested"})
+
+    def test_a_patch_of_a_keyed_item_does_not_make_the_changes_of_others_count_as_seen(self):
+        def tasks(state, note="", *others):
+            return {"tasks": [*others, {"id": 1, "state": state, "note": note}]}
+
+        for key, later_writes in ("keyed/kept", 0), ("keyed/folded", 3):
+            self.read(key, tasks("new"))
+            self.assertEqual(self.offer(key, tasks("open")), "resolved")
+            self.put(key, tasks("open", "urgent", {"id": 2}))
+            self.call(self.bob, "delta")
+            self.call(self.bob, "patch", key=key,
+                      patch=[{"op": "replace", "path": "/tasks/1/state", "value": "begun"}])
+            for number in range(later_writes):
+                self.put(key, tasks("begun", "urgent", {"id": 2}) | {"edit": number})
+            self.assertEqual(self.offer(key, tasks("done")), "resolved")
+            self.assertEqual(self.value(key)["tasks"], tasks("done", "urgent", {"id": 2})["tasks"])
 
     def test_an_offer_is_no_ancestor_if_a_later_patch_left_the_history_before_its_round(self):
         for key, patches, outcome in ("short/1", False, "resolved"), ("short/2", True, "rejected"):
