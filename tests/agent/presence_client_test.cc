@@ -139,6 +139,14 @@ BOOST_AUTO_TEST_CASE(the_held_move_of_a_blocked_entity_is_neither_sent_nor_resto
   BOOST_TEST(exchange() == "a4? ");
 }
 
+BOOST_AUTO_TEST_CASE(a_blocked_entity_is_restored_without_its_prediction) {
+  submit("a", 1);
+  submit("a", 2, nullptr, Prediction{1, Duration(500)});
+  submit("a", 3, with_privacy({.precision = -1}));
+  BOOST_TEST(exchange() == "a1 a2? block ");
+  BOOST_TEST(restored_after(Millis{1}) == "a1 ");
+}
+
 BOOST_AUTO_TEST_CASE(privacy_that_timed_out_blocks_updates_unless_it_still_took_effect) {
   submit("sent", 1, with_privacy({.precision = 1}));
   client.flush(session, now, actions);

@@ -1,5 +1,6 @@
 #include <array>
 #include <map>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -33,10 +34,18 @@ class PresenceTracker final : public Application {
   struct Tracker {
     std::map<RequestId, presence::Move> updates;  // without a position: removed
     std::map<std::string, Positions> views;       // by watch
-    RequestId answered;                           // the last update that succeeded
+    std::map<RequestId, presence::CallPtr> predictions;
+    RequestId answered;  // the last update that succeeded
   };
 
   static std::string watch_name(const std::string& around) { return "w" + around; }
+
+  static std::string listed(const Positions& positions) {
+    std::string text;
+    for (const auto& [entity, at] : positions)
+      text += fmt::format(" {}({},{})", entity, at.coordinates[0], at.coordinates[1]);
+    return text.empty() ? " nothing" : text;
+  }
 
   void start(std::size_t n) override {
     trackers_[n] = {};
@@ -78,8 +87,29 @@ class PresenceTracker final : public Application {
       call = presence::make_call(presence::RemoveCall{"yard", {move.entity}});
       move.position = {};
     }
-    trackers_[n].updates[ask(n, PresenceCommand{{}, call})] = move;
+    send(n, move, call, move.position && set.prediction);
     truth_.story.count("presence updates");
+  }
+
+  void send(std::size_t n, const presence::Move& move, const presence::CallPtr& call,
+            bool predicts) {
+    const RequestId request = ask(n, PresenceCommand{{}, call});
+    trackers_[n].updates[request] = move;
+    if (predicts) trackers_[n].predictions[request] = call;
+  }
+
+  // A failed call blocks a private entity, and a reconnect then ends its prediction. As the manual
+  // advises, the application gives the privacy settings again.
+  void repeat_prediction_later(std::size_t n, const std::string& entity) {
+    later(n, 1'000, [this, n, entity] {
+      const Tracker& tracker = trackers_[n];
+      for (const auto& [request, move] : tracker.updates | std::views::reverse) {
+        if (move.entity != entity) continue;
+        if (tracker.predictions.contains(request))
+          send(n, move, tracker.predictions.at(request), true);
+        return;
+      }
+    });
   }
 
   // A private entity cannot be restored after a reconnect while the disk has no room at all.
@@ -92,8 +122,11 @@ class PresenceTracker final : public Application {
     Tracker& tracker = trackers_[n];
     // A call that was sent takes effect even if it times out.
     if (const auto* failure = get_if<CommandFailed>(&delivery);
-        failure != nullptr && failure->error.code != Code::kTimeout)
-      tracker.updates.erase(failure->request);
+        failure != nullptr && failure->error.code != Code::kTimeout) {
+      if (const auto failed = tracker.updates.extract(failure->request);
+          failed && is_shy(failed.mapped().entity))
+        repeat_prediction_later(n, failed.mapped().entity);
+    }
     const auto* batch = get_if<PresenceDelivery>(&delivery);
     if (batch == nullptr || world_.agent(n).link() == Link::kEnded) return;
     if (tracker.updates.contains(batch->request)) tracker.answered = batch->request;
@@ -123,8 +156,9 @@ class PresenceTracker final : public Application {
         const Positions expected = within_area(visible_to(all, owns), around);
         const auto view = trackers_[n].views.find(watch_name(around));
         if (view == trackers_[n].views.end() || view->second != expected)
-          return fmt::format("{}: watch '{}' does not show the last updates", name(n),
-                             watch_name(around));
+          return fmt::format("{}: watch '{}' shows{} instead of{}", name(n), watch_name(around),
+                             view == trackers_[n].views.end() ? " no result" : listed(view->second),
+                             listed(expected));
       }
     }
     return {};
