@@ -229,7 +229,9 @@ Mutation Submitter::outgoing(const Pending& pending) {
 Revision Submitter::revision_needed(const SubmitResult& result) const {
   Revision needed;
   for (const auto& [incarnation, seq, outcome, followers] : result.results) {
-    const Pending* const pending = outcome.final() ? outbox_.find(incarnation, seq) : nullptr;
+    // Writes with an unknown outcome leave the view, so the replica must have those that committed.
+    const bool ends = outcome.final() || outcome.reason == Reason::kWriterForgotten;
+    const Pending* const pending = ends ? outbox_.find(incarnation, seq) : nullptr;
     if (pending == nullptr || pending->answered) continue;
     // A task report or a vote can commit further keys, and the view cannot predict a task's record.
     const Entry& first = pending->mutation.entries.front();

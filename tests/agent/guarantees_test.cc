@@ -392,6 +392,25 @@ BOOST_AUTO_TEST_CASE(a_refusal_fetches_the_commits_before_it_if_their_broadcast_
   BOOST_CHECK_EQUAL(app.view("x"), "new");
 }
 
+BOOST_AUTO_TEST_CASE(
+    a_write_with_an_unknown_outcome_stays_in_the_view_until_the_replica_is_current) {
+  for (const Code code : {Code::kUnknown, Code::kStale}) {
+    Application app;
+    app.put("x");
+    MutationResult forgotten{app.core.outbox().incarnation(), Seq(1), {}};
+    forgotten.outcome.code = code;
+    forgotten.outcome.revision = Revision(2);
+    forgotten.outcome.reason = Reason::kWriterForgotten;
+    app.receive(SubmitResult{SessionId(1), Application::kEpoch, {forgotten}});
+    BOOST_CHECK(app.told<WriteSettled>() == nullptr);
+    BOOST_CHECK_EQUAL(app.view("x"), "mine");
+    app.commit_of_another("x", "new");
+    BOOST_REQUIRE(app.told<WriteSettled>() != nullptr);
+    BOOST_CHECK(app.told<WriteSettled>()->outcome.code == Code::kUnknown);
+    BOOST_CHECK_EQUAL(app.view("x"), "new");
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_grant_that_has_run_out_while_it_waited_is_asked_for_again) {
   Application app;
   app.claim(ClaimVerb::kTake, "", 60'000);
