@@ -198,7 +198,10 @@ void AnswerChecker::check_offer(const AgentSeen& agent, Application& application
   if (settled.took && !stands && truth_.restores == 0)
     truth_.found("answers", fmt::format("{}: its offer for {} took, and is not there at {}",
                                         agent.name, settled.key.value(), settled.version.value()));
-  if (!settled.took && settled.fate != OfferFate::kSuperseded && stands && values.size() == 1)
+  // An agent that has overwritten a sent offer ends it without a round, and without a verdict.
+  const bool is_unknown = settled.fate == OfferFate::kUnknown && !settled.round;
+  const bool lost = !settled.took && !is_unknown && settled.fate != OfferFate::kSuperseded;
+  if (lost && stands && values.size() == 1)
     truth_.found("answers", fmt::format("{}: its offer for {} lost, and stands at {}", agent.name,
                                         settled.key.value(), settled.version.value()));
   if (values.size() == 1) application.offers.erase(offered);
