@@ -33,7 +33,7 @@ class CausalReader final : public Application {
 
   // Replies to earlier requests may name revisions of the discarded history.
   void on_restore() override {
-    std::ranges::fill(readers_, Reader());
+    for (Reader& reader : readers_) reader = {reader.last_request, reader.last_request, {}, {}};
     granted_at_.clear();
     changed_.clear();
   }
@@ -42,18 +42,18 @@ class CausalReader final : public Application {
     Reader& reader = readers_[agent.index];
     if (const auto* read = get_if<ReadCommand>(&command))
       reader.reads.emplace(read->request, reader.floor);
-    if (!reader.first_request) reader.first_request = request_of(command);
+    // A cancellation has the number of an earlier request.
+    reader.last_request = std::max(reader.last_request, request_of(command));
   }
 
  private:
   struct Reader {
-    RequestId first_request;              // since the last restore
+    RequestId last_request;
+    RequestId last_before_restore;
     Revision floor;                       // the newest revision that a reply has named
     std::map<RequestId, Revision> reads;  // the floor when each was issued
 
-    [[nodiscard]] bool is_recent(RequestId request) const {
-      return first_request && request >= first_request;
-    }
+    [[nodiscard]] bool is_recent(RequestId request) const { return request > last_before_restore; }
   };
 
   void start(std::size_t n) override { readers_[n] = {}; }
