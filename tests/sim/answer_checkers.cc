@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "protocol/calls/tree.h"
+#include "protocol/record.h"
 #include "protocol/tree_keys.h"
 
 namespace waggle::sim {
@@ -201,7 +202,10 @@ void AnswerChecker::check_offer(const AgentSeen& agent, Application& application
   // An agent that has overwritten a sent offer ends it without a round, and without a verdict.
   const bool is_unknown = settled.fate == OfferFate::kUnknown && !settled.round;
   const bool lost = !settled.took && !is_unknown && settled.fate != OfferFate::kSuperseded;
-  if (lost && stands && values.size() == 1)
+  // An offer that missed a deletion is refused even if another agent brings back the same value.
+  const bool is_others =
+      stands && settled.reason == Reason::kBaseLost && !is_won_by(*record, AgentId(agent.name));
+  if (lost && stands && !is_others && values.size() == 1)
     truth_.found("answers", fmt::format("{}: its offer for {} lost, and stands at {}", agent.name,
                                         settled.key.value(), settled.version.value()));
   if (values.size() == 1) application.offers.erase(offered);
