@@ -32,8 +32,7 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
     tell(rows);
     offers_.note_write(key, *record, rows);
     const Versions all = versions(key, record);
-    for (std::size_t i = all.size() - 1; i >= kept; --i)
-      offers_.fold(key, all, i, rule_of_(key), rows);
+    for (std::size_t i = all.size() - 1; i >= kept; --i) offers_.fold(key, all, i, rows);
   }
   rows.emplace_back(HistoryRow{swarm_, key, record->version, record});
   if (bytes() + kept_bytes(*record) > kBytesMax) overflowed_ = true;
@@ -118,7 +117,7 @@ void History::add_offer(const Key& key, const Offer& offer, const std::shared_pt
   // The round's commit may have pushed out the version that a patch replaced.
   const Revision oldest = oldest_version(key, *offered);
   for (std::size_t i = before.size(); i-- > 1 && before[i]->version < oldest;)
-    if (before[i - 1]->writer.agent == agent) offers_.fold(key, before, i, rule_of_(key), rows);
+    if (before[i - 1]->writer.agent == agent) offers_.fold(key, before, i, rows);
 }
 
 RecordPtr History::offered(const Key& key, const AgentId& agent) const {
@@ -179,7 +178,7 @@ RecordPtr History::with_own_patches(const Key& key, RecordPtr known, const Recor
     return false;
   });
   for (const auto& [from, to] : patches | std::views::reverse) {
-    RecordPtr next = with_change(*known, *from, *to, rule_of_(key));
+    RecordPtr next = offers_.with_change(key, *known, *from, *to);
     if (!next) break;
     known = std::move(next);
   }

@@ -41,11 +41,8 @@ class History {
  public:
   static constexpr std::size_t kBytesMax = std::size_t{64} << 20;
 
-  using RuleOf = std::function<MergeRule(const Key&)>;
-
-  explicit History(
-      SwarmId swarm, RuleOf rule_of = [](const Key&) { return MergeRule(); })
-      : swarm_(std::move(swarm)), rule_of_(std::move(rule_of)) {}
+  explicit History(SwarmId swarm, RuleOf rule_of = {})
+      : swarm_(std::move(swarm)), offers_(swarm_, kBytesMax, std::move(rule_of)) {}
 
   // Recovery, in the order of the versions; at most `kept` of a key. What passes a bound now goes
   // with the next rows.
@@ -115,9 +112,8 @@ class History {
   void tell(std::vector<Row>& rows);
 
   const SwarmId swarm_;
-  const RuleOf rule_of_;  // for applying a patch to an ancestor
   VersionChains chains_{kBytesMax};
-  StoredOffers offers_{swarm_, kBytesMax};
+  StoredOffers offers_;
   std::vector<VersionChains::Dropped> dropped_;
   bool overflowed_ = false;
 };

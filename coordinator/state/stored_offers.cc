@@ -84,13 +84,14 @@ std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
 
-std::shared_ptr<Record> with_change(const Record& known, const Record& from, const Record& to,
-                                    const MergeRule& rule) {
+std::shared_ptr<Record> StoredOffers::with_change(const Key& key, const Record& known,
+                                                  const Record& from, const Record& to) const {
   if (register_in(&known) == nullptr || register_in(&from) == nullptr ||
       register_in(&to) == nullptr)
     return nullptr;
   std::optional<Register> patched =
-      apply_change(*register_in(&known), *register_in(&from), *register_in(&to), rule);
+      apply_change(*register_in(&known), *register_in(&from), *register_in(&to),
+                   rule_of_ ? rule_of_(key) : MergeRule());
   if (!patched) return nullptr;
   auto next = std::make_shared<Record>(known);
   next->value = *std::move(patched);
@@ -167,12 +168,12 @@ void StoredOffers::note_write(const Key& key, const Record& written, std::vector
 }
 
 void StoredOffers::fold(const Key& key, const Versions& versions, std::size_t leaving,
-                        const MergeRule& rule, std::vector<Row>& rows) {
+                        std::vector<Row>& rows) {
   const Record& written = *versions[leaving - 1];
   const RecordPtr offer = find(key, written.writer.agent);
   if (!offer || written.version <= complete_through(*offer)) return;
   if (const Revision needed = next_write(*offer); needed && needed < written.version) return;
-  const auto next = with_change(*offer, *versions[leaving], written, rule);
+  const auto next = with_change(key, *offer, *versions[leaving], written);
   if (!next) return;
   next->writer = written.writer;
   next->metadata.erase(kNextWrite);

@@ -3,6 +3,7 @@
 // The part of the history that holds each agent's last offer and report for a key. They have their
 // own bounds, so that many offers do not push out the versions.
 
+#include <functional>
 #include <vector>
 
 #include "coordinator/state/version_chains.h"
@@ -12,11 +13,15 @@
 namespace waggle {
 
 using Versions = std::vector<RecordPtr>;  // of one key, newest first and without gaps
+using RuleOf = std::function<MergeRule(const Key&)>;
 
 class StoredOffers {
  public:
-  StoredOffers(SwarmId swarm, std::size_t bytes_max)
-      : swarm_(std::move(swarm)), offers_(bytes_max), reports_(bytes_max) {}
+  StoredOffers(SwarmId swarm, std::size_t bytes_max, RuleOf rule_of)
+      : swarm_(std::move(swarm)),
+        rule_of_(std::move(rule_of)),
+        offers_(bytes_max),
+        reports_(bytes_max) {}
 
   // Returns false if the row belongs to another part of the history.
   [[nodiscard]] bool restore(const HistoryRow& row, std::vector<VersionChains::Dropped>& dropped);
@@ -26,8 +31,10 @@ class StoredOffers {
   // The byte bound drops versions without a fold(), so an offer names the next one that it needs.
   void note_write(const Key& key, const Record& written, std::vector<Row>& rows);
   // Applies the change that replaced `versions[leaving]` to its writer's earlier offer.
-  void fold(const Key& key, const Versions& versions, std::size_t leaving, const MergeRule& rule,
-            std::vector<Row>& rows);
+  void fold(const Key& key, const Versions& versions, std::size_t leaving, std::vector<Row>& rows);
+  // Null if the values cannot be merged.
+  [[nodiscard]] std::shared_ptr<Record> with_change(const Key& key, const Record& known,
+                                                    const Record& from, const Record& to) const;
 
   [[nodiscard]] RecordPtr find(const Key& key, const AgentId& agent) const;
   [[nodiscard]] RecordPtr find_report(const Key& key, const AgentId& agent) const;
@@ -43,6 +50,7 @@ class StoredOffers {
   void note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows);
 
   const SwarmId swarm_;
+  const RuleOf rule_of_;  // empty: every key has the default rule
   VersionChains offers_;
   VersionChains reports_;
   VersionChains evicted_{SIZE_MAX};  // at most one record for each live key
@@ -59,8 +67,5 @@ class StoredOffers {
 void set_next_write(Record& offer, Revision version);
 // The agent's writes after this version are not in the offer. Some may precede its round.
 [[nodiscard]] Revision complete_through(const Record& offer);
-// Null if the values cannot be merged.
-[[nodiscard]] std::shared_ptr<Record> with_change(const Record& known, const Record& from,
-                                                  const Record& to, const MergeRule& rule);
 
 }  // namespace waggle
