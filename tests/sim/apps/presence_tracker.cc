@@ -87,15 +87,15 @@ class PresenceTracker final : public Application {
       call = presence::make_call(presence::RemoveCall{"yard", {move.entity}});
       move.position = {};
     }
-    send(n, move, call, move.position && set.prediction);
+    send(n, move, call);
     truth_.story.count("presence updates");
   }
 
-  void send(std::size_t n, const presence::Move& move, const presence::CallPtr& call,
-            bool predicts) {
+  void send(std::size_t n, const presence::Move& move, const presence::CallPtr& call) {
     const RequestId request = ask(n, PresenceCommand{{}, call});
     trackers_[n].updates[request] = move;
-    if (predicts) trackers_[n].predictions[request] = call;
+    if (const auto* set = std::get_if<presence::SetCall>(&call->what); set && set->prediction)
+      trackers_[n].predictions[request] = call;
   }
 
   // A failed call blocks a private entity, and a reconnect then ends its prediction. As the manual
@@ -105,8 +105,7 @@ class PresenceTracker final : public Application {
       const Tracker& tracker = trackers_[n];
       for (const auto& [request, move] : tracker.updates | std::views::reverse) {
         if (move.entity != entity) continue;
-        if (tracker.predictions.contains(request))
-          send(n, move, tracker.predictions.at(request), true);
+        if (tracker.predictions.contains(request)) send(n, move, tracker.predictions.at(request));
         return;
       }
     });
