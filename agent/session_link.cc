@@ -159,8 +159,10 @@ void SessionLink::withdraw(RequestId request) {
 // forgets this agent's sequence numbers.
 void SessionLink::leave(bool lost) {
   if (ended() || leave_by_ != Instant::never()) return;
-  // A coordinator that has just restarted awaits this member, and ignores its old session.
-  if (disconnected_ && step_.options().role == Role::kMember) {
+  // A coordinator that has just restarted or taken over awaits this member, and ignores its old
+  // session.
+  const bool between_sessions = disconnected_ || (previous_session_ && !welcomed());
+  if (between_sessions && step_.options().role == Role::kMember) {
     leave_by_ = step_.in(kGoodbyeMillis);
     leaves_as_lost_ = lost;
     drop_session();

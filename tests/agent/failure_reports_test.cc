@@ -70,6 +70,17 @@ BOOST_AUTO_TEST_CASE(a_goodbye_says_whether_the_program_has_vanished) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_member_that_leaves_during_a_takeover_says_goodbye_to_the_new_owner) {
+  BoundsBench bench;
+  bench.attach();
+  bench.receive(NoSession{SessionId(1)});
+  bench.feed(Command{LeaveCommand{}});
+  BOOST_TEST(bench.up<Hello>() != nullptr);
+  bench.receive(bench.welcome_to(2, 0));
+  BOOST_REQUIRE(bench.up<Bye>() != nullptr);
+  BOOST_TEST((bench.up<Bye>()->session == SessionId(2)));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace waggle

@@ -38,6 +38,8 @@ class Members(DatabaseCase):
         third = self.node("c", *options)
         self.stop(second)
         self.call(first, "incr", key="count")
+        # The drained node may have stood in. A goodbye during its handover could be lost.
+        self.await_shards("owner", ["c"])
 
         self.assertEqual(self.call(first, "get", key="count")["value"], 2)
         self.assertEqual(self.call(first, "claim_renew", pattern="count")["token"], token)
