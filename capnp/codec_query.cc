@@ -208,6 +208,7 @@ void write_schedule(wire::ScheduleInfo::Builder to, const ScheduleInfo& info) {
   to.setCron(text_of(info.schedule.cron));
   to.setTimeZone(text_of(info.schedule.time_zone));
   to.setTaskTitle(text_of(info.task_title));
+  to.setTimeZoneVersion(text_of(info.time_zone_version));
   to.setOverlap(info.schedule.overlap);
   to.setRuns(info.runs);
   to.setNextWallMillis(info.next_wall_millis);
@@ -234,7 +235,8 @@ ScheduleInfo read_schedule(wire::ScheduleInfo::Reader from) {
           .last_wall_millis = read_wall(from.getLastWallMillis()),
           .last_outcome = read_text(from.getLastOutcome(), "outcome"),
           .last_text = read_text(from.getText(), "text"),
-          .task_title = read_text(from.getTaskTitle(), "title")};
+          .task_title = read_text(from.getTaskTitle(), "title"),
+          .time_zone_version = read_text(from.getTimeZoneVersion(), "time zone version")};
 }
 
 void write_count(wire::NamedCount::Builder to, const NamedCount& named) {

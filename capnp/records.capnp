@@ -81,6 +81,7 @@ struct StoredSchedule {
   lastOutcome @5 :Text;
   lastText @6 :Text;
   rhythm @7 :Text;
+  servedLocalMillis @8 :Int64;
 }
 
 struct SwarmRow {

@@ -45,6 +45,7 @@ void write_stored_schedule(wire::StoredSchedule::Builder to, const StoredSchedul
   to.setLastOutcome(text_of(schedule.last_outcome));
   to.setLastText(text_of(schedule.last_text));
   to.setRhythm(text_of(schedule.rhythm));
+  to.setServedLocalMillis(schedule.served_local_millis);
 }
 
 StoredSchedule read_stored_schedule(wire::StoredSchedule::Reader from) {
@@ -55,7 +56,8 @@ StoredSchedule read_stored_schedule(wire::StoredSchedule::Reader from) {
           .last_wall_millis = codec::read_wall(from.getLastWallMillis()),
           .last_outcome = codec::read_text(from.getLastOutcome(), "outcome"),
           .last_text = codec::read_text(from.getLastText(), "text"),
-          .rhythm = codec::read_text(from.getRhythm(), "rhythm")};
+          .rhythm = codec::read_text(from.getRhythm(), "rhythm"),
+          .served_local_millis = codec::read_wall(from.getServedLocalMillis())};
 }
 
 void write_refused(wire::RefusedWrite::Builder to, const RefusedWrite& refused) {

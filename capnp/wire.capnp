@@ -775,6 +775,7 @@ struct ScheduleInfo {
   timeZone @13 :Text;
   taskTitle @14 :Text;
   overlap @15 :Bool;
+  timeZoneVersion @16 :Text;
 }
 
 struct KeyReport {

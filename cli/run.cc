@@ -10,6 +10,7 @@
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 #include "cli/source_commit.h"
+#include "features/presence/time_zone.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
 #include "runtime/io/addresses/beacon.h"
@@ -40,10 +41,13 @@ AgentRuntimeOptions agent_options(const Config& config) {
 }
 
 int version(const CommandLine& line, const Config& /*config*/) {
-  const std::string text = fmt::format("waggle {} (commit {})\n", WAGGLE_VERSION, source_commit());
+  const std::string zones = presence::time_zone_version("UTC");
+  const std::string text = fmt::format("waggle {} (commit {})\ntime zone database {}\n",
+                                       WAGGLE_VERSION, source_commit(), zones);
   Json out;
   out.set("program", "waggle").set("version", WAGGLE_VERSION).set("commit", source_commit());
   out.set("protocol", static_cast<unsigned>(kProtocolVersion)).set("contract", kContract);
+  out.set("time_zone_version", zones);
   return print_report(Report{out, text}, line.json);
 }
 

@@ -10,7 +10,4 @@ waggle_sources(sources)
 add_library(waggle_features STATIC ${sources} "${zones}")
 target_link_libraries(waggle_features
   PUBLIC waggle_resolver
-  PRIVATE PkgConfig::geographiclib "${WAGGLE_CCTZ}")
-target_include_directories(waggle_features SYSTEM PRIVATE "${WAGGLE_CCTZ_INCLUDE}")
-# Distances, the order of their ties and interpolated states must not depend on the processor.
-target_compile_options(waggle_features PRIVATE -ffp-contract=off)
+  PRIVATE PkgConfig::geographiclib)

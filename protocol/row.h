@@ -70,6 +70,8 @@ struct StoredSchedule {
   std::string last_outcome = {};
   std::string last_text = {};
   std::string rhythm = {};  // the settings that gave the due times
+  // What the zone's clock showed at the last due time, or 0. Another node may have other rules.
+  std::int64_t served_local_millis = 0;
   friend bool operator==(const StoredSchedule&, const StoredSchedule&) = default;
 };
 // The store as a whole.

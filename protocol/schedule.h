@@ -35,7 +35,8 @@ struct ScheduleInfo {
   std::int64_t last_wall_millis = 0;  // this and the rest describe the last completed run
   std::string last_outcome = {};
   std::string last_text = {};
-  std::string task_title = {};  // empty for a round
+  std::string task_title = {};         // empty for a round
+  std::string time_zone_version = {};  // of the coordinator's database; empty without `cron`
 
   [[nodiscard]] bool adds_tasks() const { return !task_title.empty(); }
 };

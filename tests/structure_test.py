@@ -120,8 +120,6 @@ def third_party_fault(folder, path, header):
     if header.startswith("re2/"):
         if folder != "resolver" or not path.startswith("schema/"):
             return "RE2 belongs to resolver/schema/"
-    if header.startswith("cctz/") and pathlib.PurePath(path).name != "time_zone.cc":
-        return "CCTZ belongs to features/presence/time_zone.cc"
     if header.startswith("libpq") and folder != "cluster":
         return "libpq belongs to cluster/"
     if header.startswith("zmq") and folder != "runtime/io":

@@ -1,5 +1,6 @@
 #include "coordinator/schedules/cron.h"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <optional>
@@ -140,8 +141,8 @@ std::int64_t Cron::next_local_after(std::int64_t local) const {
   }
 }
 
-std::int64_t Cron::next_fixed_after(std::int64_t wall_millis) const {
-  std::int64_t local = presence::to_local_time(zone_, wall_millis);
+std::int64_t Cron::next_fixed_after(std::int64_t wall_millis, std::int64_t local) const {
+  local = std::max(local, presence::to_local_time(zone_, wall_millis));
   std::optional<std::int64_t> due = wall_millis;
   while (*due <= wall_millis) {
     local = next_local_after(local);
@@ -151,8 +152,8 @@ std::int64_t Cron::next_fixed_after(std::int64_t wall_millis) const {
   return *due;
 }
 
-std::int64_t Cron::next_after(std::int64_t wall_millis) const {
-  if (hours_.count() < 24) return next_fixed_after(wall_millis);
+std::int64_t Cron::next_after(std::int64_t wall_millis, std::int64_t served_local) const {
+  if (hours_.count() < 24) return next_fixed_after(wall_millis, served_local);
   for (std::int64_t from = wall_millis + 1;;) {
     const std::int64_t offset = presence::to_local_time(zone_, from) - from;
     const std::int64_t due = next_local_after(from + offset - 1) - offset;

@@ -20,14 +20,16 @@ class Cron {
 
   // Fails with kRejected, also if no date can match.
   [[nodiscard]] static Result<Cron> parse(std::string_view expression, std::string_view zone);
-  // The first due time that is later than `wall_millis`.
-  [[nodiscard]] std::int64_t next_after(std::int64_t wall_millis) const;
+  // The first due time that is later than `wall_millis`. A fixed time is also later than
+  // `served_local` on the zone's clock.
+  [[nodiscard]] std::int64_t next_after(std::int64_t wall_millis,
+                                        std::int64_t served_local = INT64_MIN) const;
 
  private:
   Cron() = default;
   [[nodiscard]] bool matches_a_date() const;
   [[nodiscard]] std::int64_t next_local_after(std::int64_t local) const;
-  [[nodiscard]] std::int64_t next_fixed_after(std::int64_t wall_millis) const;
+  [[nodiscard]] std::int64_t next_fixed_after(std::int64_t wall_millis, std::int64_t local) const;
 
   Values minutes_, hours_, days_, months_, weekdays_;
   bool either_day_ = false;  // a date needs to match only one of days_ and weekdays_

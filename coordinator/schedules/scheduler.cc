@@ -116,13 +116,17 @@ Scheduler::Scheduler(const std::vector<Schedule>& schedules,
                      const std::vector<StoredSchedule>& stored) {
   for (const Schedule& schedule : schedules) {
     Timer& timer = timers_.emplace_back(Timer{{schedule}});
-    if (!schedule.cron.empty()) timer.cron = Cron::parse(schedule.cron, schedule.time_zone).value();
+    if (!schedule.cron.empty()) {
+      timer.cron = Cron::parse(schedule.cron, schedule.time_zone).value();
+      timer.info.time_zone_version = presence::time_zone_version(schedule.time_zone);
+    }
     if (const std::string task = std::exchange(timer.info.schedule.task, {}); !task.empty())
       timer.info.task_title = read_task(schedule.name, task).value().title;
     const auto found = std::ranges::find(stored, schedule.name, &StoredSchedule::name);
     if (found == stored.end() || found->swarm != schedule.swarm) continue;
     timer.rhythm_changed = found->rhythm != rhythm_of(timer.info);
     timer.period_start = found->period_start_wall_millis;
+    if (!timer.rhythm_changed) timer.served_local = found->served_local_millis;
     timer.info.runs = found->runs;
     timer.info.last_wall_millis = found->last_wall_millis;
     timer.info.last_outcome = found->last_outcome;
@@ -132,8 +136,14 @@ Scheduler::Scheduler(const std::vector<Schedule>& schedules,
 
 std::int64_t Scheduler::Timer::wall_time_after(std::int64_t wall_millis) const {
   const std::int64_t every = info.schedule.every_millis;
-  return cron ? cron->next_after(wall_millis)
+  return cron ? cron->next_after(wall_millis, served_local)
               : wall_millis + every - (wall_millis - *period_start) % every;
+}
+
+void Scheduler::Timer::mark_served(std::int64_t due_wall_millis) {
+  period_start = due_wall_millis;
+  served_local =
+      std::max<std::int64_t>(presence::to_local_time(info.schedule.time_zone, due_wall_millis), 0);
 }
 
 // Looks back twice as far each time, so that the work does not grow with the length of an outage.
@@ -213,7 +223,7 @@ void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
              now - stored_at_ >= Millis{kStoreIntervalMillis};
   if (timer.cron) {
     timer.fill_backlog(wall_millis);
-    timer.period_start = std::exchange(timer.backlog, {}).back();
+    timer.mark_served(std::exchange(timer.backlog, {}).back());
     timer.follow_wall_clock(now, wall_millis);
   } else {
     timer.due = timer.next_after(now);
@@ -250,7 +260,7 @@ void Scheduler::finish_task(std::size_t index, std::string_view outcome, std::st
   timer.info.last_text = std::move(text);
   timer.due = refused ? now + kRefusedTaskDelay : now;
   if (refused) return;
-  timer.period_start = timer.backlog.front();
+  timer.mark_served(timer.backlog.front());
   timer.backlog.pop_front();
 }
 
@@ -274,7 +284,8 @@ std::optional<std::vector<StoredSchedule>> Scheduler::take_changes(Instant now,
         {info.schedule.name, info.schedule.swarm,
          timer.on_wall_clock() ? *timer.period_start : due_wall_millis - info.schedule.every_millis,
          info.runs, info.last_wall_millis, info.last_outcome,
-         to_utf8(beginning_of(info.last_text, kStoredTextBytes)), rhythm_of(info)});
+         to_utf8(beginning_of(info.last_text, kStoredTextBytes)), rhythm_of(info),
+         timer.served_local});
   }
   return stored;
 }

@@ -68,9 +68,11 @@ class Scheduler {
     // On the wall clock: the due times that have come, and the one after them.
     std::deque<std::int64_t> backlog = {};
     std::int64_t upcoming = 0;
+    std::int64_t served_local = 0;  // see StoredSchedule
 
     [[nodiscard]] bool on_wall_clock() const { return cron || info.adds_tasks(); }
     [[nodiscard]] std::int64_t wall_time_after(std::int64_t wall_millis) const;
+    void mark_served(std::int64_t due_wall_millis);
     void fill_backlog(std::int64_t wall_millis);
     void follow_wall_clock(Instant now, std::int64_t wall_millis);
     void begin(Instant now, std::int64_t wall_millis);

@@ -1,116 +1,97 @@
 #include "features/presence/time_zone.h"
 
 #include <algorithm>
-#include <functional>
-#include <memory>
-#include <string>
-#include <utility>
+#include <cstddef>
+#include <vector>
 
-#include <cctz/time_zone.h>
-#include <cctz/zone_info_source.h>
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "features/presence/time_zone_data.h"
 
 namespace waggle::presence {
 namespace {
 
-// CCTZ has one loader and one cache per process. This keeps our zones apart from an application's.
-constexpr std::string_view kBuiltInPrefix = "waggle:";
+TimeZoneSource preferred_zones = nullptr;
 
 const TimeZoneData::File* find_zone_file(std::string_view zone) {
-  std::string name(zone);
-  for (char& c : name)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+  const auto before = [&](std::string_view left, std::string_view right) {
+    return std::ranges::lexicographical_compare(left, right, {}, lower, lower);
+  };
   const auto files = time_zone_data().files;
-  const auto found = std::ranges::lower_bound(files, name, {}, &TimeZoneData::File::name);
-  return found != files.end() && found->name == name ? &*found : nullptr;
+  const auto found = std::ranges::lower_bound(files, zone, before, &TimeZoneData::File::name);
+  return found != files.end() && !before(zone, found->name) ? &*found : nullptr;
 }
 
-class BuiltInSource final : public cctz::ZoneInfoSource {
- public:
-  explicit BuiltInSource(std::string_view bytes) : rest_(bytes) {}
-
-  std::size_t Read(void* into, std::size_t size) override {
-    const std::size_t copied = rest_.copy(static_cast<char*>(into), size);
-    rest_.remove_prefix(copied);
-    return copied;
-  }
-  int Skip(std::size_t size) override {
-    rest_.remove_prefix(std::min(size, rest_.size()));
-    return 0;
-  }
-
- private:
-  std::string_view rest_;
-};
-
-std::optional<cctz::time_zone> load_zone(std::string_view zone) {
-  using Source = std::unique_ptr<cctz::ZoneInfoSource>;
-  static const cctz_extension::ZoneInfoSourceFactory kOtherLoader =
-      std::exchange(cctz_extension::zone_info_source_factory,
-                    [](const std::string& name,
-                       const std::function<Source(const std::string&)>& fallback) -> Source {
-                      const auto* file = name.starts_with(kBuiltInPrefix)
-                                             ? find_zone_file(name.substr(kBuiltInPrefix.size()))
-                                             : nullptr;
-                      if (file == nullptr) return kOtherLoader(name, fallback);
-                      return std::make_unique<BuiltInSource>(file->bytes);
-                    });
-  // An unknown name must not reach CCTZ, which would cache it for ever.
+const TimeZone& load_zone(std::string_view zone) {
   const TimeZoneData::File* file = find_zone_file(zone);
-  cctz::time_zone loaded;
-  if (file == nullptr ||
-      !cctz::load_time_zone(std::string(kBuiltInPrefix).append(file->name), &loaded))
-    return std::nullopt;
-  return loaded;
-}
-
-std::int64_t whole_seconds(std::int64_t millis) {
-  return millis / 1'000 - (millis % 1'000 < 0 ? 1 : 0);
-}
-
-cctz::time_point<cctz::seconds> to_time_point(std::int64_t millis) {
-  return cctz::time_point<cctz::seconds>(cctz::seconds(whole_seconds(millis)));
+  WAGGLE_CHECK(file != nullptr);
+  if (const TimeZone* found = preferred_zones != nullptr ? preferred_zones(file->name) : nullptr)
+    return *found;
+  // Never destroyed: other threads may outlive the start of the process's exit.
+  static const auto& built_in = *[] {
+    auto* zones = new std::vector<TimeZone>();
+    for (const TimeZoneData::File& one : time_zone_data().files)
+      zones->push_back(
+          {ZoneRules::parse(one.bytes).value(), std::string(time_zone_data().version)});
+    return zones;
+  }();
+  return built_in[static_cast<std::size_t>(file - time_zone_data().files.data())];
 }
 
 }  // namespace
 
+void prefer_time_zones(TimeZoneSource source) {
+  preferred_zones = source;
+}
+
+// Only the built-in names count, so that all nodes of one release accept the same stored names.
 Status check_time_zone(std::string_view zone) {
-  if (load_zone(zone)) return {};
+  if (find_zone_file(zone) != nullptr) return {};
   return failed(Code::kRejected, fmt::format("unknown time zone '{}'; use a name of the IANA "
                                              "database ({}), such as Europe/Berlin or UTC",
                                              printable(zone, 64), time_zone_data().version));
 }
 
+std::string time_zone_version(std::string_view zone) {
+  return load_zone(zone).version;
+}
+
 std::int64_t to_local_time(std::string_view zone, std::int64_t time) {
-  return time + std::int64_t{1'000} * load_zone(zone).value().lookup(to_time_point(time)).offset;
+  return time + 1'000 * load_zone(zone).rules.offset_at(floor_divide(time, 1'000));
 }
 
 std::optional<std::int64_t> from_local_time(std::string_view zone, std::int64_t local) {
-  const std::int64_t seconds = whole_seconds(local);
-  const auto found = load_zone(zone).value().lookup(cctz::civil_second() + seconds);
-  if (found.kind == cctz::time_zone::civil_lookup::SKIPPED) return std::nullopt;
-  return local + 1'000 * (found.pre.time_since_epoch().count() - seconds);
+  const ZoneRules& rules = load_zone(zone).rules;
+  const std::int64_t seconds = floor_divide(local, 1'000);
+  for (std::int64_t from = seconds - ZoneRules::kLargestOffset;;) {
+    const std::int64_t offset = rules.offset_at(from);
+    if (seconds - offset < from) return std::nullopt;
+    from = rules.next_change(from).value_or(INT64_MAX);
+    if (seconds - offset < from) return local - 1'000 * offset;
+  }
 }
 
 std::optional<std::int64_t> next_clock_change(std::string_view zone, std::int64_t time) {
-  const cctz::time_zone loaded = load_zone(zone).value();
-  cctz::time_zone::civil_transition change;
-  if (!loaded.next_transition(to_time_point(time), &change)) return std::nullopt;
-  return 1'000 * (change.from - cctz::civil_second() - loaded.lookup(to_time_point(time)).offset);
+  const auto change = load_zone(zone).rules.next_change(floor_divide(time, 1'000));
+  return change ? std::optional(1'000 * *change) : std::nullopt;
 }
 
 CivilTime to_civil_time(std::int64_t local) {
-  const cctz::civil_minute time(cctz::civil_second() + whole_seconds(local));
-  return {.year = time.year(),
-          .month = static_cast<unsigned>(time.month()),
-          .day = static_cast<unsigned>(time.day()),
-          .weekday = (static_cast<unsigned>(cctz::get_weekday(cctz::civil_day(time))) + 1) % 7,
-          .hour = static_cast<unsigned>(time.hour()),
-          .minute = static_cast<unsigned>(time.minute()),
-          .millis = static_cast<unsigned>(local - (time - cctz::civil_minute()) * 60'000)};
+  const std::int64_t day = floor_divide(local, 1'000 * ZoneRules::kDay);
+  const auto millis = static_cast<unsigned>(local - day * 1'000 * ZoneRules::kDay);
+  const std::int64_t year = year_of_day(day);
+  unsigned month = 12;
+  while (first_day_of(year, month) > day) --month;
+  return {.year = year,
+          .month = month,
+          .day = static_cast<unsigned>(day - first_day_of(year, month) + 1),
+          .weekday = static_cast<unsigned>((day % 7 + 11) % 7),
+          .hour = millis / 3'600'000,
+          .minute = millis / 60'000 % 60,
+          .millis = millis % 60'000};
 }
 
 }  // namespace waggle::presence

@@ -4,14 +4,26 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "base/status.h"
+#include "features/presence/zone_rules.h"
 
 namespace waggle::presence {
 
+struct TimeZone {
+  ZoneRules rules;
+  std::string version;  // of its database, such as 2026c
+};
+// Returns null to use the built-in zone. Every call for a name has the same result, in any thread.
+using TimeZoneSource = const TimeZone* (*)(std::string_view name);
+// Call it before the process starts a thread.
+void prefer_time_zones(TimeZoneSource source);
+
 // Ignores case. Fails with kRejected. The other functions require a name that has passed.
 [[nodiscard]] Status check_time_zone(std::string_view zone);
+[[nodiscard]] std::string time_zone_version(std::string_view zone);
 
 [[nodiscard]] std::int64_t to_local_time(std::string_view zone, std::int64_t time);
 // The first moment at which the clock shows that time. Empty if a clock change skips it.

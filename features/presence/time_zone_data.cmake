@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 
 set(folder "${OUTPUT}.zones")
 file(REMOVE_RECURSE "${folder}" "${OUTPUT}")
-# CCTZ 2.3 predates the slim format, in which some systems ship their compiled files.
+# Older versions of zic write wrong slim files for a few zones.
 execute_process(COMMAND "${ZIC}" -b fat -d "${folder}" "${TZDATA}" COMMAND_ERROR_IS_FATAL ANY)
 file(STRINGS "${TZDATA}" version REGEX "^# version " LIMIT_COUNT 1)
 string(REPLACE "# version " "" version "${version}")
@@ -14,7 +14,6 @@ list(SORT names CASE INSENSITIVE)
 foreach(name IN LISTS names)
   file(READ "${folder}/${name}" bytes HEX)
   string(REGEX REPLACE "(..)" "\\\\x\\1" bytes "${bytes}")
-  string(TOLOWER "${name}" name)
   # The compiler merges the equal literals of a zone's aliases.
   string(APPEND rows "{\"${name}\"sv, \"${bytes}\"sv},\n")
 endforeach()

@@ -10,12 +10,12 @@ namespace waggle::presence {
 
 struct TimeZoneData {
   struct File {
-    std::string_view name;   // in lower case
+    std::string_view name;
     std::string_view bytes;  // in the TZif format
   };
 
   std::string_view version;
-  std::span<const File> files;  // sorted by name
+  std::span<const File> files;  // sorted by their names in lower case
 };
 
 [[nodiscard]] TimeZoneData time_zone_data();

@@ -92,6 +92,8 @@ Json schedule_json(const ScheduleInfo& info) {
        {"every_ms", info.schedule.every_millis},
        {"cron", cron ? Json(info.schedule.cron) : Json()},
        {"time_zone", cron ? Json(info.schedule.time_zone) : Json()},
+       {"time_zone_version",
+        info.time_zone_version.empty() ? Json() : Json(info.time_zone_version)},
        {"task_title", info.adds_tasks() ? Json(info.task_title) : Json()},
        {"overlap", info.schedule.overlap},
        {"priority", to_text(info.schedule.priority)},

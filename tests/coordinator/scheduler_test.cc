@@ -138,6 +138,21 @@ BOOST_AUTO_TEST_CASE(missed_tasks_are_added_once_across_restarts_and_clock_chang
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_node_with_other_zone_rules_does_not_serve_a_due_time_again) {
+  constexpr std::int64_t kHour = 3'600'000;
+  Schedule schedule{RoundOptions(), "jobs", SwarmId("s"), {}, 0, "0 9 * * *", "Etc/GMT+7"};
+  schedule.task = R"({"title":"t"})";
+  std::vector<StoredSchedule> stored;
+  BOOST_TEST(added_at_start(schedule, stored, 0).empty());
+  BOOST_TEST(added_at_start(schedule, stored, 16 * kHour).size() == 1U);
+  // The next owner believes that the same zone is an hour further west.
+  schedule.time_zone = "Etc/GMT+8";
+  stored[0].rhythm.replace(stored[0].rhythm.find("+7"), 2, "+8");
+  for (const std::int64_t hours : {16, 17, 40})
+    BOOST_TEST(added_at_start(schedule, stored, hours * kHour).empty());
+  BOOST_TEST(added_at_start(schedule, stored, 41 * kHour).size() == 1U);
+}
+
 BOOST_AUTO_TEST_CASE(a_recurring_task_is_checked_with_its_schedule) {
   Schedule schedule = every_minute();
   std::vector<Schedule> all;

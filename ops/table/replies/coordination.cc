@@ -62,6 +62,7 @@ Schedule: A periodic sync round or a recurring task
   every_ms integer: Interval, or 0 with a cron expression
   cron string|null: Cron expression
   time_zone string|null: Time zone of that expression
+  time_zone_version string|null: Version of the database that the coordinator has that zone from
   task_title string|null: Title of the task that it adds instead of running a round
   overlap boolean: Whether it adds a task while an earlier one is open
   priority 'normal'|'high'|'critical': Priority of its rounds
