@@ -62,6 +62,7 @@ Result<MessagePtr> Conversation::next(Instant until) {
       notice != nullptr && !notice->request)
     revoked_ = {notice->token, notice->text};
   if (!message || *message == nullptr) return message;
+  greeted_at_ = Instant::never();
   for (const std::weak_ptr<Ahead>& one : ahead_)
     if (const auto sent = one.lock(); sent && request_of(sent->request) == request_of(**message))
       sent->answer = *message;
@@ -97,7 +98,13 @@ bool Conversation::shut_out(const Error& error, Instant deadline) {
   const auto answers = [&](const Endpoint& node) {
     return greets(node, std::min(deadline, in(kGreetingMillis / std::ssize(*dialled))));
   };
-  if (dialled && std::ranges::none_of(*dialled, answers)) return false;
+  if (dialled && may_be_outage(error)) {
+    // The coordinator that greets may have just come back, so only a later cut shows a wrong key.
+    const Instant now = monotonic_now();
+    greeted_at_ = std::ranges::any_of(*dialled, answers) ? std::min(greeted_at_, monotonic_now())
+                                                         : Instant::never();
+    if (greeted_at_ == Instant::never() || now - greeted_at_ < Millis{kResendMillis}) return false;
+  }
   ended_ = error;
   return true;
 }

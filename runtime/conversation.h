@@ -128,6 +128,7 @@ class Conversation {
   Welcome welcome_;
   SessionId session_;  // 0: hello has to be said
   std::optional<Error> ended_;
+  Instant greeted_at_ = Instant::never();  // by a coordinator whose connections are cut
   std::vector<std::weak_ptr<Ahead>> ahead_;
   std::pair<FenceToken, std::string> revoked_;  // by the newest notice
   std::string outage_;  // why no cluster node serves the swarm; empty if none has said so

@@ -1,8 +1,10 @@
 """What the command line refuses, and how it says so. No coordinator is needed."""
 
+import contextlib
 import fcntl
 import json
 import os
+import select
 import socket
 import struct
 import subprocess
@@ -63,7 +65,8 @@ class Usage(program.Case):
         self.assertRegex(build["commit"], r"^([0-9a-f]{12,}(-modified)?|unknown)$")
         self.assertEqual(self.out("version"), self.out("--version"))
         self.assertEqual(self.out("version"),
-                         f"waggle {build['version']} (commit {build['commit']})\n")
+                         f"waggle {build['version']} (commit {build['commit']})\n"
+                         f"time zone database {build['time_zone_version']}\n")
         self.assertEqual(self.json("version")["contract"], 1)
 
     def test_nobody_there_is_5_and_names_the_endpoint(self):
@@ -103,6 +106,36 @@ class Usage(program.Case):
         for keys in ([], ["--key", "a.key", "--coordinator-key", "b.key.pub"]):
             done = self.expect(5, "status", "--timeout", "4s", *keys)
             self.assertIn("a proxy or forwarded port cannot reach it", done.stderr)
+
+    def test_the_end_of_an_outage_behind_a_proxy_is_no_wrong_key(self):
+        self.serve("--memory")
+        upstream = ("127.0.0.1", int(self.endpoint.rpartition(":")[2]))
+        proxy = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+
+        def copy(source, target):
+            with contextlib.suppress(OSError):
+                while data := source.recv(65536):
+                    target.sendall(data)
+
+        def serve():
+            # ZeroMQ sends its greeting at once. The client's probe only listens, and ends the outage.
+            down = True
+            with contextlib.suppress(OSError), contextlib.ExitStack() as opened:
+                while near := opened.enter_context(proxy.accept()[0]):
+                    down = down and bool(select.select([near], [], [], 0.5)[0])
+                    if down:
+                        near.close()
+                        continue
+                    far = opened.enter_context(socket.create_connection(upstream))
+                    for pair in (near, far), (far, near):
+                        threading.Thread(target=copy, args=pair, daemon=True).start()
+
+        thread = threading.Thread(target=serve)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(proxy.shutdown, socket.SHUT_RDWR)
+        self.endpoint = f"tcp://127.0.0.1:{proxy.getsockname()[1]}"
+        self.out("status")
 
     def test_a_value_that_can_not_be_read_is_not_written(self):
         self.serve("--memory")

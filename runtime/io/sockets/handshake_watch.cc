@@ -19,6 +19,7 @@ namespace {
 constexpr int kCutTimes = 4;
 constexpr Millis kCutLong{1'000};
 constexpr std::uint32_t kMoment = 250;  // ms from one piece of a message to the next
+constexpr const char* kOrOutage = "; a proxy that cannot reach the coordinator also causes this";
 
 constexpr int kFailures = ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
                           ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
@@ -29,12 +30,12 @@ std::string text_of(int event, bool with_keys) {
   if (event == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
     return "this key is not authorized; add it on the coordinator with `waggle keys authorize`, "
            "then send the coordinator SIGHUP";
-  if (with_keys)
-    return "the coordinator has a different key or uses no keys; check --coordinator-key (for a "
-           "relay, pass the relay's key), and that any proxy in between can reach the coordinator";
-  return "the coordinator requires a key; create one with `waggle keys new`, have it authorized, "
-         "and pass --key and --coordinator-key (a proxy that cannot reach the coordinator also "
-         "causes this error)";
+  return std::string(with_keys
+                         ? "the coordinator has a different key or uses no keys; check "
+                           "--coordinator-key (for a relay, pass the relay's key)"
+                         : "the coordinator requires a key; create one with `waggle keys new`, "
+                           "have it authorized, and pass --key and --coordinator-key")
+      .append(event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL ? kOrOutage : "");
 }
 
 }  // namespace
@@ -90,6 +91,10 @@ bool HandshakeWatch::busy() const {
   return getsockopt(connection_, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
          (info.tcpi_unacked > 0 || info.tcpi_notsent_bytes > 0 ||
           info.tcpi_last_data_recv < kMoment);
+}
+
+bool may_be_outage(const Error& denial) {
+  return denial.text.ends_with(kOrOutage);
 }
 
 bool greets(const Endpoint& endpoint, Instant until) {

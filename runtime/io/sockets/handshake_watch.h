@@ -49,6 +49,9 @@ class HandshakeWatch {
   Instant first_cut_{0};
 };
 
+// True if a denial of take() rests only on cut connections. It then recurs while they do.
+[[nodiscard]] bool may_be_outage(const Error& denial);
+
 // Whether anybody there speaks ZeroMQ; it dials anew and waits, until then at most. To a monitor a
 // coordinator with other keys, which hangs up, and a proxy with nobody behind it are the same; but
 // a coordinator greets first, before any keys (https://rfc.zeromq.org/spec/37/).
