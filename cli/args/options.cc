@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <ranges>
 #include <utility>
 
@@ -42,12 +43,40 @@ constexpr const char* kFooter =
     "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable, 6 timed out,\n"
     "7 denied, 8 partial, 130 and 143 interrupted.";
 
+// The layout of CLI11 2.1. Later versions drop the word "Usage", and rewrap examples and tables.
+template <typename Base>
+class HelpFormat : public Base {
+ public:
+  HelpFormat() {
+    if constexpr (requires { this->enable_footer_formatting(false); }) {
+      this->enable_description_formatting(false);
+      this->enable_footer_formatting(false);
+      this->right_column_width(1'000);
+    }
+  }
+  std::string make_usage(const CLI::App* app, std::string name) const override {
+    const std::string usage = Base::make_usage(app, name);
+    return "Usage: " + usage.substr(usage.find(name));
+  }
+};
+
+// From version 2.6 on, get_options() also returns those that the command inherits.
+template <typename App>
+auto own_options(App& app) {
+  auto options = app.get_options();
+  if (app.get_parent() != nullptr)
+    for (const CLI::Option* inherited : app.get_parent()->get_options())
+      std::erase(options, inherited);
+  return options;
+}
+
 // Builds the parser over one CommandLine and says which verb was named.
 class Parser {
  public:
   // Declaring every command takes several milliseconds, so a known one is declared alone.
   explicit Parser(std::string_view first = "", std::string_view second = "")
       : app_(kAbout, "waggle") {
+    app_.formatter(std::make_shared<HelpFormat<CLI::Formatter>>());
     app_.footer(kFooter);
     app_.require_subcommand(1);
     app_.fallthrough();  // common flags may stand behind the command
@@ -125,7 +154,7 @@ class Parser {
  private:
   void describe(const CLI::App& app, std::vector<CommandInfo>& all) const {
     CommandInfo info{path_of(app), app.get_description(), app.get_footer(), {}, commands_of(app)};
-    for (const CLI::Option* option : app.get_options()) {
+    for (const CLI::Option* option : own_options(app)) {
       if (&app != &app_ && option == app.get_help_ptr()) continue;
       OptionInfo& one = info.options.emplace_back();
       for (const std::string& name : option->get_snames()) one.flags.push_back("-" + name);
@@ -216,7 +245,7 @@ class Parser {
   // likely an unset shell variable. collect_arguments() does the same for Parameters.
   void check_values(CLI::App& app) {
     const auto declared = std::ranges::find(commands_, &app, &DeclaredCommand::app);
-    for (CLI::Option* option : app.get_options()) {
+    for (CLI::Option* option : own_options(app)) {
       if (declared != commands_.end() &&
           std::ranges::any_of(declared->parameters,
                               [&](const auto& one) { return one.second == option; }))
@@ -540,7 +569,8 @@ class Parser {
     return fmt::format("{}: {}{}", name, error.what(), help_hint);
   }
 
-  int print_help(const CLI::App& app) const {
+  int print_help(CLI::App& app) const {
+    app.fallthrough(false);  // leaves the global options out
     const std::string above = &app == &app_ ? std::string() : path_of(*app.get_parent());
     std::string text = app.help(above);
     if (&app != &app_)

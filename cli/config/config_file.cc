@@ -10,6 +10,8 @@
 #include <fmt/format.h>
 
 #define TOML_ENABLE_WINDOWS_COMPAT 0
+// Where toml++ is compiled in, it asserts on some invalid files just before it reports them.
+#define TOML_ASSERT(condition) static_cast<void>(0)
 #include <toml++/toml.h>
 
 #include "cli/config/config.h"

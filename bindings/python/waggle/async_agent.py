@@ -77,6 +77,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             closing = loop.run_in_executor(None, self._session.native.close)
             closing.add_done_callback(lambda _: self._session.pump())
             await asyncio.shield(closing)
+            self._session.pump()  # the callback is only scheduled if closing had already ended
 
     async def __aenter__(self) -> Self:
         return await self.connect()
