@@ -1,6 +1,7 @@
 """Builds the Python package's native module with CMake.
 
 WAGGLE_BUILD_DIR names a configured build directory to reuse. Otherwise CMAKE_ARGS can add options.
+WAGGLE_SOURCES_ONLY leaves the module out, for `./dev package`, which adds it.
 """
 
 import os
@@ -28,13 +29,14 @@ def cmake(*arguments: str | Path) -> None:
 
 class CMakeBuild(build_ext):  # type: ignore[misc]
     def build_extension(self, extension: Extension) -> None:
+        if os.getenv("WAGGLE_SOURCES_ONLY"):
+            return
         reused = os.getenv("WAGGLE_BUILD_DIR")
         build = Path(reused or ROOT / f"build/{sys.implementation.cache_tag}").resolve()
         if not reused:
             cmake("-S", ROOT, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                  "-DCMAKE_UNITY_BUILD=ON", "-DWAGGLE_BUILD_TESTS=OFF",
-                  "-DWAGGLE_BUILD_EXAMPLES=OFF", "-DWAGGLE_BUILD_PROGRAM=OFF",
-                  f"-DPython_EXECUTABLE={sys.executable}",
+                  "-DWAGGLE_BUILD_TESTS=OFF", "-DWAGGLE_BUILD_EXAMPLES=OFF",
+                  "-DWAGGLE_BUILD_PROGRAM=OFF", f"-DPython_EXECUTABLE={sys.executable}",
                   *shlex.split(os.getenv("CMAKE_ARGS", "")))
         cmake("--build", build, "--target", "waggle_python")
         built = build / "bindings/python/waggle"

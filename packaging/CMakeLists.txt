@@ -13,7 +13,7 @@ function(waggle_install_reference format destination name)
   install(CODE "file(REMOVE \"${file}\")")
 endfunction()
 
-if(NOT CMAKE_CROSSCOMPILING)
+if(NOT CMAKE_CROSSCOMPILING OR CMAKE_CROSSCOMPILING_EMULATOR)
   waggle_install_reference(man "${CMAKE_INSTALL_MANDIR}/man1" waggle.1)
   waggle_install_reference(bash "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" waggle)
   waggle_install_reference(zsh "${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions" _waggle)

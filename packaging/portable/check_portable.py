@@ -9,10 +9,10 @@ import time
 from pathlib import Path
 
 from minimal_root import MinimalRoot
-from shared_libraries import output
+from shared_libraries import CROSS, PAGE_BYTES, output
 
 ROOT = Path(__file__).resolve().parents[2]
-SECONDS = 60
+SECONDS = 300 if CROSS else 60
 
 # Both commands must get past loading their library, to fail for want of a server or a network.
 ON_DEMAND = """
@@ -26,6 +26,17 @@ waggle presence set bar --space street --at 0,0 \
     --timetable '{"from":"2026-03-29T02:30","time_zone":"Europe/Berlin"}' || true
 """
 TIME_ZONE_OUTPUT = ["skip"]
+# qemu reads the variable. A large value goes through the store's files, and is read back.
+OTHER_PAGES = """
+export QEMU_PAGESIZE={size}
+coproc waggle serve --listen 127.0.0.1:0 --data pages-{size}
+read -r _ _ _ _ endpoint _ <&"${{COPROC[0]}}"
+printf '%2000000s pages of {size} bytes work' |
+    waggle state put page - --coordinator "$endpoint" --timeout 60s
+value=$(waggle state get page --coordinator "$endpoint" --timeout 60s)
+echo "${{value:2000000}}"
+kill "$COPROC_PID" && wait "$COPROC_PID"
+"""
 # ssl is imported last, so that it would meet our OpenSSL if that had kept its name.
 PYTHON = """
 python -I /python_swarm.py
@@ -91,6 +102,9 @@ def check(package: Path, python: Path) -> None:
         install = f"""tar -xzf {name} --no-same-owner --strip-components=1 --one-top-level='my copy'
             PATH="$PWD/my copy/bin:$PATH"
             test -s 'my copy/THIRD-PARTY-NOTICES.txt'"""
+        for size in PAGE_BYTES if CROSS else []:
+            commands += OTHER_PAGES.format(size=size)
+            expected.append(f"pages of {size} bytes work")
 
     started = time.monotonic()
     try:

@@ -9,8 +9,9 @@ from pathlib import Path
 from make_portable import NOTICES
 from minimal_root import MinimalRoot
 from notices import third_party_notices
-from shared_libraries import output
+from shared_libraries import MACHINE, output
 
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 USER = 10001
 VOLUME = "/var/lib/waggle"
 # A new volume gets the owner of the directory that it is mounted on.
@@ -71,7 +72,8 @@ def make_image(tarball: Path, scratch: Path, destination: Path) -> Path:
               "entrypoint=waggle", "cmd=serve", "stopsignal=SIGTERM", "exposedports=4600/tcp",
               "label=org.opencontainers.image.title=Waggle",
               f"label=org.opencontainers.image.version={version}"]
-    output("umoci", "config", "--image", image, *(f"--config.{setting}" for setting in config))
+    output("umoci", "config", "--image", image, "--architecture", ARCHITECTURES[MACHINE],
+           *(f"--config.{setting}" for setting in config))
     archive = scratch / "image.tar"
     output("skopeo", "copy", "--quiet", f"oci:{image}",
            f"oci-archive:{archive}:localhost/waggle:{version}")

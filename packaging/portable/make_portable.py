@@ -1,7 +1,6 @@
 """Builds the packages that carry their own libraries. Run it through `./dev package`."""
 
 import argparse
-import platform
 import re
 import shutil
 import sys
@@ -10,14 +9,14 @@ import zipfile
 from pathlib import Path
 
 from notices import pybind11_remark, third_party_notices
-from shared_libraries import bundle, output, required_glibc
+from shared_libraries import MACHINE, bundle, output, required_glibc
 
 NOTICES = "THIRD-PARTY-NOTICES.txt"
 
 
 def make_tarball(build: Path, scratch: Path, destination: Path) -> Path:
     version = output(build / "cli/waggle", "version").split()[1]
-    root = scratch / f"waggle-{version}-linux-{platform.machine()}"
+    root = scratch / f"waggle-{version}-linux-{MACHINE}"
     # By component, which leaves the manifest of the user's own `cmake --install` alone.
     for component in "waggle_program", "waggle_library", "waggle_development":
         output("cmake", "--install", build, "--prefix", root, "--component", component)
@@ -66,7 +65,7 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
 
     major, minor = required_glibc([*binaries, *originals])
     abi = "cp" + suffix.split("-")[1]
-    tag = f"cp{version.replace('.', '')}-{abi}-manylinux_{major}_{minor}_{platform.machine()}"
+    tag = f"cp{version.replace('.', '')}-{abi}-manylinux_{major}_{minor}_{MACHINE}"
     description = metadata / "WHEEL"
     description.write_text(re.sub(r"(?m)^Tag: .*", f"Tag: {tag}", description.read_text()))
     output(sys.executable, "-m", "wheel", "pack", "--dest-dir", destination, scratch)

@@ -1,12 +1,11 @@
 """Runs a script in a root that holds only the named programs, with no network but loopback."""
 
 import os
-import shutil
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from shared_libraries import dependencies, installed_library
+from shared_libraries import SYSROOT, dependencies, installed_library, on_target
 
 # What the packages require of a system, besides the parts of glibc that every program loads.
 RUNTIME = ("libstdc++.so.6", "libresolv.so.2", "libpthread.so.0", "libdl.so.2", "librt.so.1",
@@ -19,17 +18,17 @@ class MinimalRoot:
         for name in RUNTIME:
             self.add_binary(installed_library(name))
         for command in commands:
-            path = Path(shutil.which(command) or command)
+            path = SYSROOT / "bin" / command
             self.add_binary(path)
             self.add(path, Path("/bin", command))
 
     def add(self, path: Path, at: Path | None = None) -> None:
-        self.mounts[at or path] = path
+        self.mounts[at or on_target(path)] = path
 
     def add_binary(self, binary: Path) -> None:
         for path in binary, *dependencies(binary).values():
             normal = Path(os.path.normpath(path))
-            if not any(normal.is_relative_to(mounted) for mounted in self.mounts):
+            if not any(on_target(normal).is_relative_to(mounted) for mounted in self.mounts):
                 self.add(normal)
 
     def run(self, script: str, seconds: float) -> subprocess.CompletedProcess[str]:

@@ -1,17 +1,17 @@
 """Collects the third-party notices of a package from Debian's copyright files."""
 
-import os
 import re
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from shared_libraries import output
+from shared_libraries import SYSROOT, on_target, output
 
 # Header-only and static libraries, whose code is inside our binaries.
 COMPILED_IN = ("cppzmq-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev", "nlohmann-json3-dev",
-               "pybind11-dev", "tzdata")
-BOOST_HEADER = Path("/usr/include/boost/version.hpp")  # its package has the version in its name
+               "pybind11-dev")
+BOOST_HEADER = SYSROOT / "usr/include/boost/version.hpp"  # its package has the version in its name
+QUERY = ("dpkg-query", f"--admindir={SYSROOT / 'var/lib/dpkg'}")
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 INTRODUCTION = """\
 Third-party software in this package
@@ -23,13 +23,15 @@ https://snapshot.debian.org keeps the versions that Debian has since replaced.
 
 The shared libraries are separate files, and you may replace them with your own builds. They differ
 from Debian's only in their names and in the names and search path of their dependencies.
+
+The IANA time zone database, which is compiled in, is in the public domain.
 """
 
 
 def package_of(library: Path) -> str:
     # dpkg records some files under /lib, which is a link to /usr/lib.
-    path = os.path.realpath(library)
-    found = subprocess.run(["dpkg-query", "--search", path, path.removeprefix("/usr")],
+    path = str(on_target(library.resolve()))
+    found = subprocess.run([*QUERY, "--search", path, path.removeprefix("/usr")],
                            capture_output=True, text=True).stdout
     if not found:
         raise SystemExit(f"{library} is not from a Debian package, so its licence is unknown")
@@ -37,12 +39,12 @@ def package_of(library: Path) -> str:
 
 
 def source_of(package: str) -> str:
-    return output("dpkg-query", "--show", "--showformat", "${source:Package}=${source:Version}\n",
+    return output(*QUERY, "--show", "--showformat", "${source:Package}=${source:Version}\n",
                   package).splitlines()[0]
 
 
 def copyright_of(package: str) -> str:
-    file = Path("/usr/share/doc", package, "copyright")
+    file = SYSROOT / "usr/share/doc" / package / "copyright"
     if not file.exists():
         raise SystemExit(f"{file} is missing; reinstall {package} with its documentation")
     return file.read_text(errors="replace")

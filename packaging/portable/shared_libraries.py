@@ -1,6 +1,7 @@
 """Copies the shared libraries that binaries need into a private folder."""
 
 import hashlib
+import os
 import platform
 import re
 import shutil
@@ -15,25 +16,47 @@ LOADED_ON_DEMAND = ("libpq.so.5", "libczmq.so.4")
 # By GCC version, the oldest glibc that distributions ship together with its libstdc++.
 OLDEST_GLIBC = {"12": "2.35", "14": "2.39"}
 
+# The files of the system that the packages are for. emulate-arm64.sh sets the variable.
+SYSROOT = Path(os.environ.get("WAGGLE_SYSROOT", "/"))
+CROSS = SYSROOT != Path("/")
+MACHINE = "aarch64" if CROSS else platform.machine()
+PAGE_BYTES = {"x86_64": [4096], "aarch64": [4096, 16384, 65536]}[MACHINE]
+
 
 def output(*command: str | Path) -> str:
     return subprocess.check_output(command, text=True)
 
 
+def on_target(path: Path) -> Path:
+    """Where a file below SYSROOT is on the system itself. Any other file stays where it is."""
+    return "/" / path.relative_to(SYSROOT) if path.is_relative_to(SYSROOT) else path
+
+
+def on_host(path: str) -> Path:
+    """The file that qemu opens for an emulated program."""
+    below = SYSROOT / path.lstrip("/")
+    return below if below.exists() else Path(path)
+
+
 def dependencies(binary: Path) -> dict[str, Path]:
     """Every library that loading the binary also loads, by the name that it is asked for."""
-    listing = output("ldd", binary)
+    listing = (output(SYSROOT / "lib/ld-linux-aarch64.so.1", "--list", binary) if CROSS
+               else output("ldd", binary))
     if missing := re.findall(r"(\S+) => not found", listing):
         raise SystemExit(f"{binary} needs {', '.join(missing)}, which is not installed")
     found = re.findall(r"^\s*(\S+)(?: => (/.+))? \(0x", listing, re.MULTILINE)
-    return {Path(name).name: Path(path or name) for name, path in found if "/" in name + path}
+    return {Path(name).name: on_host(path or name) for name, path in found if "/" in name + path}
 
 
 def installed_library(name: str) -> Path:
-    for line in output("/sbin/ldconfig", "--print-cache").splitlines():
-        if line.split()[0] == name:
-            return Path(line.split(" => ")[1])
-    raise SystemExit(f"{name} is not installed; see packaging/apt-packages.txt")
+    library = SYSROOT / f"lib/{MACHINE}-linux-gnu" / name
+    if not library.exists():
+        raise SystemExit(f"{name} is not installed; see packaging/apt-packages.txt")
+    return library
+
+
+def patchelf(*arguments: str | Path) -> str:
+    return output("patchelf", "--page-size", str(max(PAGE_BYTES)), *arguments)
 
 
 def private_name(name: str, library: Path) -> str:
@@ -47,13 +70,13 @@ def private_name(name: str, library: Path) -> str:
 
 def relink(binary: Path, names: dict[str, str], search_path: Iterable[str]) -> None:
     changes = []
-    for needed in output("patchelf", "--print-needed", binary).split():
+    for needed in patchelf("--print-needed", binary).split():
         if names.get(needed, needed) != needed:
             changes += ["--replace-needed", needed, names[needed]]
     if changes:
-        output("patchelf", *changes, binary)
+        patchelf(*changes, binary)
     # RPATH, unlike RUNPATH, takes precedence over the user's LD_LIBRARY_PATH.
-    output("patchelf", "--force-rpath", "--set-rpath", ":".join(search_path), binary)
+    patchelf("--force-rpath", "--set-rpath", ":".join(search_path), binary)
 
 
 def bundle(binaries: dict[Path, list[str]], folder: Path) -> list[Path]:
@@ -70,10 +93,10 @@ def bundle(binaries: dict[Path, list[str]], folder: Path) -> list[Path]:
     for name, original in libraries.items():
         copy = folder / names[name]
         shutil.copyfile(original, copy)
-        output("patchelf", "--set-soname", copy.name, copy)
+        patchelf("--set-soname", copy.name, copy)
         relink(copy, names, ["$ORIGIN"])
     for binary, search_path in binaries.items():
-        output("strip", "--strip-unneeded", binary)
+        output(f"{MACHINE}-linux-gnu-strip", "--strip-unneeded", binary)
         relink(binary, names, search_path)
     return sorted(libraries.values())
 
