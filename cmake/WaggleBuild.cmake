@@ -10,6 +10,16 @@ if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYP
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
 
+if(PROJECT_IS_TOP_LEVEL)
+  set(CMAKE_UNITY_BUILD ON CACHE BOOL "Compile the sources of a target together")
+endif()
+# Waggle has no modules, and the scan for them preprocesses every source twice.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+
+# Merged values, digests and distances must not depend on whether the processor fuses a
+# multiplication with an addition, as arm64 does.
+add_compile_options(-ffp-contract=off)
+
 # Includes from the root are written "folder/file.h" and found by -iquote. Never -I of the root:
 # our capnp/ would shadow <capnp/...> of Cap'n Proto.
 add_compile_options("-iquote${PROJECT_SOURCE_DIR}")
@@ -72,7 +82,7 @@ if(PROJECT_IS_TOP_LEVEL AND CMAKE_UNITY_BUILD)
   set(CMAKE_JOB_POOL_COMPILE compilers)
 endif()
 
-# With CMAKE_UNITY_BUILD (the presets set it; it makes a build several times shorter) sources of a
+# With CMAKE_UNITY_BUILD (the default; it makes a build several times shorter) sources of a
 # target are compiled together. waggle_apart(<file>...) names those that can't be, since their
 # unnamed namespaces use the same words as others.
 function(waggle_apart)

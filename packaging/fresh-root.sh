@@ -8,7 +8,7 @@ checkout="${script%/*/*}"
 
 usage() {
     cat <<'END'
-usage: ./dev fresh [--keep] RELEASE [COMMAND]...
+usage: ./dev fresh [--keep] RELEASE|conda [COMMAND]...
 
 Installs a minimal Debian system in a temporary directory, and runs ./dev there as an ordinary user.
 It needs root or sudo and a network, and fails if a command fails or prints a build warning. The demo
@@ -17,6 +17,8 @@ and the tests take about 35 minutes on two cores.
 RELEASE is a Debian release, such as bookworm (12) or trixie (13). Each COMMAND holds the arguments of
 one ./dev call, such as package or 'bench --quick'. The default is: demo test. They run on a copy of this
 checkout, with its uncommitted changes and without the files that git ignores.
+
+With conda, the system is Debian 12, and the user has this machine's micromamba instead of sudo.
 
   --keep           do not delete the root afterwards
 
@@ -79,7 +81,12 @@ if [[ $(id -u) -ne 0 ]]; then
     as_root=(sudo)
 fi
 "$checkout/packaging/install-packages.sh" "$checkout/packaging/apt-packages-fresh.txt"
-[[ $release =~ ^[a-z]+$ && -f /usr/share/debootstrap/scripts/$release ]] ||
+suite="$release" included=sudo,ca-certificates micromamba=""
+if [[ $release == conda ]]; then
+    suite=bookworm included=ca-certificates
+    micromamba="$(command -v micromamba)" || die "this needs micromamba on the PATH"
+fi
+[[ $suite =~ ^[a-z]+$ && -f /usr/share/debootstrap/scripts/$suite ]] ||
     die "debootstrap knows no release '$release'; give its code name, such as bookworm or trixie"
 
 proxies=()
@@ -106,19 +113,20 @@ copy_checkout() {
 
 make_root() {
     say "making a $release root in $root"
-    "${as_root[@]}" env "${proxies[@]}" debootstrap --variant=minbase --include=sudo,ca-certificates \
-        "$release" "$root" ${DEBIAN_MIRROR:+"$DEBIAN_MIRROR"} >"$scratch/log" 2>&1 ||
+    "${as_root[@]}" env "${proxies[@]}" debootstrap --variant=minbase --include="$included" \
+        "$suite" "$root" ${DEBIAN_MIRROR:+"$DEBIAN_MIRROR"} >"$scratch/log" 2>&1 ||
         die "debootstrap failed: $(tail -n 5 "$scratch/log")"
     copy_checkout "$scratch/waggle"
     "${as_root[@]}" mv "$scratch/waggle" "$root"
     # The host's names and certificates make its network work in the root too.
     "${as_root[@]}" cp /etc/hosts "$root/etc"
     "${as_root[@]}" cp /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/host.pem"
+    [[ -z $micromamba ]] || "${as_root[@]}" cp "$micromamba" "$root/usr/local/bin"
     "${as_root[@]}" chroot "$root" sh -es "$user" <<'END'
 useradd --create-home --uid "$1" user
 mkdir -p /home/user/.cache/ccache
 chown -R user: /home/user /waggle
-echo 'Defaults env_keep += "http_proxy https_proxy no_proxy"
+[ ! -d /etc/sudoers.d ] || echo 'Defaults env_keep += "http_proxy https_proxy no_proxy"
 user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/user
 END
 }
@@ -142,7 +150,8 @@ for command in "${commands[@]}"; do
     say "$release: ./dev $command"
     started=$SECONDS
     "${as_root[@]}" unshare --mount --pid --fork --kill-child "$script" --enter "$root" "$cache" \
-        "${proxies[@]}" NODE_EXTRA_CA_CERTS=/etc/ssl/host.pem ./dev "${words[@]}" </dev/null 2>&1 |
+        "${proxies[@]}" {NODE_EXTRA_CA_CERTS,MAMBA_SSL_VERIFY}=/etc/ssl/host.pem \
+        ./dev "${words[@]}" </dev/null 2>&1 |
         tee "$scratch/log" || die "$release: ./dev $command failed"
     # apt's tools warn about the manual pages and terminal that a minimal system lacks.
     if grep -E ': warning: |^(CMake|CPack) (Deprecation )?Warning|[a-z]Warning: ' "$scratch/log" |

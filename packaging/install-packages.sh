@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that the lists name and this machine lacks. No service starts, and
 # the listed servers do not start at boot. A list has one package on each line, and comments after "#".
+# Without root, a package whose comment begins with "optional" may stay missing.
+# The exit status is 3 if apt cannot provide the packages on this system, or to this user.
 set -euo pipefail
 
 policy="${DPKG_ROOT:-}/usr/sbin/policy-rc.d"
@@ -12,6 +14,11 @@ say() { printf 'dev: %s\n' "$*" >&2; }
 die() {
     say "$@"
     exit 1
+}
+
+cannot_use_apt() {
+    say "$@"
+    exit 3
 }
 
 is_installed() {
@@ -54,8 +61,7 @@ apt_get() {
 [[ $# -gt 0 ]] || die "usage: install-packages.sh LIST..."
 wanted="$(awk '{ sub(/#.*/, ""); sub(/\r$/, "") } NF { print $1 }' "$@")"
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-    say "this system has no apt, so install the equivalents of the packages in $*"
-    exit 0
+    cannot_use_apt "this system has no apt to install the packages of ${*##*/}"
 fi
 missing=()
 while read -r name; do
@@ -64,12 +70,22 @@ done <<<"$wanted"
 [[ ${#missing[@]} -gt 0 ]] || exit 0
 
 if [[ $(id -u) -ne 0 ]]; then
-    command -v sudo >/dev/null || die "these packages are missing: ${missing[*]}
-dev: installing them needs root or sudo; as root, run: $0 $*"
     as_root=(sudo)
+    if ! command -v sudo >/dev/null || ! sudo true; then
+        optional="$(awk '/^[^#]+# optional/ { print $1 }' "$@")"
+        if printf '%s\n' "${missing[@]}" | grep -vxF "$optional" >/dev/null; then
+            cannot_use_apt "these packages are missing, and apt needs root or sudo: ${missing[*]}"
+        fi
+        say "going on without these optional packages: ${missing[*]}"
+        exit 0
+    fi
 fi
 say "installing: ${missing[*]}"
 apt_get update || die "apt-get update failed; check the network and apt's sources"
+known="$(apt-cache pkgnames)"
+for name in "${missing[@]}"; do
+    grep -qxF "$name" <<<"$known" || cannot_use_apt "apt has no package $name on this system"
+done
 earlier_services="$(list_services)"
 trap finish_installation EXIT
 forbid_starting_services

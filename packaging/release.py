@@ -19,6 +19,7 @@ from last_release import RECORD, ROOT, git
 TEST_PARTS = 4
 SIM_PARTS = 50
 SEEDS_PER_PART = 1000
+WHEELS = " ".join(f"--python 3.{minor}" for minor in range(11, 15))
 
 
 def head() -> str:
@@ -40,9 +41,11 @@ def steps_of(commit: str) -> dict[str, list[str]]:
                 for part in range(SIM_PARTS)],
         "bookworm": ["fresh bookworm"],
         "trixie": ["fresh trixie"],
+        "conda": ["fresh conda"],
         "compat": [f"compat {previous}"],
         "instructions": ["bench instructions"],
-        "package": ["package"],
+        "package": [f"package {WHEELS}"],
+        "arm64": [f"package --arch arm64 {WHEELS}"],
     }
 
 

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 
 MANUAL = pathlib.Path(__file__).parents[2] / "docs/operate/cluster-setup.md"
 PORTS = (4600, 4680)
+SEARCH = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 UNSHARE = ["unshare", "--user", "--map-root-user", "--net"]
 OPEN_SOCKETS = f"""
 import socket, subprocess, sys
@@ -23,6 +24,10 @@ parent = socket.socket(fileno=0)
 socket.send_fds(parent, [b"."], [listener.fileno() for listener in listeners])
 parent.recv(1)
 """
+
+
+def has_haproxy() -> bool:
+    return all(shutil.which(name, path=SEARCH["PATH"]) for name in ("haproxy", "ip"))
 
 
 def can_isolate() -> bool:
@@ -48,10 +53,9 @@ class LoadBalancer:
     def __init__(self, directory: pathlib.Path, nodes: Sequence[tuple[int, int]]) -> None:
         """`nodes` holds the main port and the HTTP port of each of the three nodes."""
         self._link, theirs = socket.socketpair()
-        search = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
         with theirs:
             self._holder = subprocess.Popen([*UNSHARE, sys.executable, "-c", OPEN_SOCKETS],
-                                            stdin=theirs, env=search)
+                                            stdin=theirs, env=SEARCH)
         self._link.settimeout(30)
         listeners = socket.recv_fds(self._link, 1, len(PORTS))[1]
         # Put this before a command to run it where the clients are.
@@ -59,7 +63,7 @@ class LoadBalancer:
                       "--preserve-credentials"]
         file = directory / "haproxy.cfg"
         file.write_text(configuration(nodes, listeners))
-        haproxy = shutil.which("haproxy", path=search["PATH"]) or "haproxy"
+        haproxy = shutil.which("haproxy", path=SEARCH["PATH"]) or "haproxy"
         self._haproxy = subprocess.Popen(
             ["setpriv", "--pdeathsig=KILL", haproxy, "-q", "-db", "-f", file], pass_fds=listeners)
         for listener in listeners:

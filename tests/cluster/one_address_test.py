@@ -10,7 +10,7 @@ import unittest
 import urllib.request
 
 from failover_case import FailoverCase
-from load_balancer import LoadBalancer, can_isolate
+from load_balancer import LoadBalancer, can_isolate, has_haproxy
 from program import PATIENCE, PROGRAM, environment, main
 
 RULES = """
@@ -45,6 +45,7 @@ def keys_of(name):
     return "--key", f"{name}.key", "--coordinator-key", "hive.key.pub"
 
 
+@unittest.skipUnless(has_haproxy(), "HAProxy or iproute2 is not installed")
 @unittest.skipUnless(can_isolate(), "network namespaces are not available")
 class OneAddress(FailoverCase):
     def setUp(self):

@@ -3,6 +3,7 @@
 import contextlib
 import select
 import signal
+import shutil
 import socket
 import socketserver
 import ssl
@@ -21,6 +22,8 @@ READY_FOR_QUERY = b"Z\0\0\0\5I"
 class PoolerCase(MoveCase):
     def pooler(self, server: Server, settings: str = "") -> int:
         """Starts PgBouncer with its defaults, and returns its port."""
+        if not shutil.which("pgbouncer") and not shutil.which("pgbouncer", path="/usr/sbin"):
+            self.skipTest("PgBouncer is not installed")
         port = free_port()
         users, file, log = (server.data.parent / f"{port}.{end}" for end in ("txt", "ini", "log"))
         users.write_text(f'"waggle" "{self.postgres.password}"\n')

@@ -31,7 +31,7 @@ def find_tool(name: str) -> str:
     """Debian keeps the server's programs off PATH."""
     installed = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     found = shutil.which(name, path=installed[-1].parent if installed else None)
-    found = found or shutil.which(name, path="/usr/sbin")
+    found = found or shutil.which(name) or shutil.which(name, path="/usr/sbin")
     if found is None:
         package = name if name == "pgbouncer" else "postgresql"
         raise RuntimeError(f"cannot find {name}; install the {package} package")

@@ -12,7 +12,7 @@ SCRIPT = Path(__file__).resolve().parents[2] / "packaging/install-packages.sh"
 class InstallPackages(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in "awk", "bash", "chmod", "env", "grep", "ls", "rm", "tee", "touch":
+        for name in "awk", "bash", "chmod", "env", "grep", "ls", "rm", "tee", "touch", "true":
             (self.folder / name).symlink_to(shutil.which(name))
         self.root = self.folder / "root"
         for name in "usr/sbin", "etc/init.d":
@@ -24,6 +24,7 @@ class InstallPackages(unittest.TestCase):
         self.program("update-rc.d", 'echo "update-rc.d $*"')
         self.program("dpkg-query", '[ "$4" = present ] && echo installed')
         self.program("apt-get", 'echo "apt-get $*"')
+        self.program("apt-cache", r"printf '%s\n' one two etcd-server haproxy old")
 
     def program(self, name, text):
         (self.folder / name).write_text(f"#!/bin/sh\n{text}\n")
@@ -75,15 +76,24 @@ class InstallPackages(unittest.TestCase):
                          ["update-rc.d etcd disable", "update-rc.d haproxy disable"])
 
     def test_a_user_without_sudo_is_told_what_is_missing(self):
-        (self.folder / "sudo").unlink()
-        status, said = self.install("one\npresent\ntwo\n")
-        self.assertEqual(status, 1)
-        self.assertIn("these packages are missing: one two", said)
+        for remove in lambda: self.program("sudo", "exit 1"), (self.folder / "sudo").unlink:
+            remove()
+            status, said = self.install("one\npresent\ntwo  # optional\n")
+            self.assertEqual(status, 3)
+            self.assertIn("apt needs root or sudo: one two", said)
 
-    def test_a_system_without_apt_goes_on_to_configure(self):
+    def test_a_user_without_sudo_goes_on_without_optional_packages(self):
+        (self.folder / "sudo").unlink()
+        self.assertEqual(self.install("present\ntwo  # optional: it is faster\n"),
+                         (0, "dev: going on without these optional packages: two\n"))
+
+    def test_a_system_without_apt_or_without_a_package_has_a_status_of_its_own(self):
+        status, said = self.install("one\nthree\n")
+        self.assertEqual(status, 3)
+        self.assertIn("no package three", said)
         (self.folder / "apt-get").unlink()
         status, said = self.install("one\n")
-        self.assertEqual(status, 0)
+        self.assertEqual(status, 3)
         self.assertIn("no apt", said)
 
 

@@ -48,7 +48,8 @@ class Release(unittest.TestCase):
 
     def test_every_step_runs_once_for_a_commit_and_reports_its_time(self):
         self.assertIn("test --all -I 1,,4", self.release())
-        for step in "tests address thread sim bookworm trixie compat instructions package".split():
+        for step in ("tests address thread sim bookworm trixie conda compat instructions package "
+                     "arm64").split():
             self.assertRegex(self.done.stderr, rf"step {step} passed in \d+ min \d+ s")
             self.assertRegex(self.done.stdout, rf"{step} +passed .* \d+ min \d+ s")
         self.assertEqual(self.release(), [])
