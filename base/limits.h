@@ -49,7 +49,7 @@ inline constexpr std::size_t kOffersPerAgent = 100'000;
 inline constexpr std::size_t kMessageOffers = 1024;  // in one response or result
 inline constexpr std::size_t kAnswerScopes = 64;     // answers retained per member, for deltas
 inline constexpr std::size_t kClockEntries = 1024;   // of an offer's vector clock
-inline constexpr std::size_t kSchedules = 64;
+inline constexpr std::size_t kSchedules = 1'000;     // of a swarm, and of a configuration
 inline constexpr std::size_t kScheduleKeys = 32;
 inline constexpr std::size_t kScheduleBacklog = 1'000;  // due times; beyond: the oldest are dropped
 // Counter shares, field timestamps and vector clock of one key. Beyond: its offers are rejected.

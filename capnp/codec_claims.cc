@@ -82,6 +82,7 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
   to.setOrder(from.order);
   to.setCount(from.count);
   to.setUnstarted(from.unstarted);
+  to.setDraining(from.draining);
   to.setAttended(from.attended);
   to.setOutlivesSession(from.outlives_session);
   to.setKeepsCheckpoint(from.keeps_checkpoint);
@@ -106,6 +107,7 @@ ClaimRequest read(wire::ClaimRequest::Reader from) {
           .attended = from.getAttended(),
           .outlives_session = from.getOutlivesSession(),
           .keeps_checkpoint = from.getKeepsCheckpoint(),
+          .draining = from.getDraining(),
           .paths = read_claimed_paths(from.getPaths()),
           .after = read(from.getAfter()),
           .count = from.getCount(),

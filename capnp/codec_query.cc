@@ -209,6 +209,9 @@ void write_schedule(wire::ScheduleInfo::Builder to, const ScheduleInfo& info) {
   to.setTimeZone(text_of(info.schedule.time_zone));
   to.setTaskTitle(text_of(info.task_title));
   to.setTimeZoneVersion(text_of(info.time_zone_version));
+  to.setAdded(info.added);
+  to.setPaused(info.paused);
+  to.setStalled(info.stalled);
   to.setOverlap(info.schedule.overlap);
   to.setRuns(info.runs);
   to.setNextWallMillis(info.next_wall_millis);
@@ -236,7 +239,10 @@ ScheduleInfo read_schedule(wire::ScheduleInfo::Reader from) {
           .last_outcome = read_text(from.getLastOutcome(), "outcome"),
           .last_text = read_text(from.getText(), "text"),
           .task_title = read_text(from.getTaskTitle(), "title"),
-          .time_zone_version = read_text(from.getTimeZoneVersion(), "time zone version")};
+          .time_zone_version = read_text(from.getTimeZoneVersion(), "time zone version"),
+          .added = from.getAdded(),
+          .paused = from.getPaused(),
+          .stalled = from.getStalled()};
 }
 
 void write_count(wire::NamedCount::Builder to, const NamedCount& named) {

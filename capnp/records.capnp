@@ -82,6 +82,7 @@ struct StoredSchedule {
   lastText @6 :Text;
   rhythm @7 :Text;
   servedLocalMillis @8 :Int64;
+  servedRequest @9 :UInt64;
 }
 
 struct SwarmRow {

@@ -46,6 +46,7 @@ void write_stored_schedule(wire::StoredSchedule::Builder to, const StoredSchedul
   to.setLastText(text_of(schedule.last_text));
   to.setRhythm(text_of(schedule.rhythm));
   to.setServedLocalMillis(schedule.served_local_millis);
+  to.setServedRequest(schedule.served_request.value());
 }
 
 StoredSchedule read_stored_schedule(wire::StoredSchedule::Reader from) {
@@ -57,7 +58,8 @@ StoredSchedule read_stored_schedule(wire::StoredSchedule::Reader from) {
           .last_outcome = codec::read_text(from.getLastOutcome(), "outcome"),
           .last_text = codec::read_text(from.getLastText(), "text"),
           .rhythm = codec::read_text(from.getRhythm(), "rhythm"),
-          .served_local_millis = codec::read_wall(from.getServedLocalMillis())};
+          .served_local_millis = codec::read_wall(from.getServedLocalMillis()),
+          .served_request = codec::read_revision(from.getServedRequest())};
 }
 
 void write_refused(wire::RefusedWrite::Builder to, const RefusedWrite& refused) {

@@ -545,6 +545,7 @@ struct ClaimRequest {
   after @16 :OwnThrough;  # null: none
   count @17 :UInt32;
   unstarted @18 :Bool;
+  draining @19 :Bool;
 }
 
 struct ClaimResult {
@@ -776,6 +777,9 @@ struct ScheduleInfo {
   taskTitle @14 :Text;
   overlap @15 :Bool;
   timeZoneVersion @16 :Text;
+  added @17 :Bool;
+  paused @18 :Bool;
+  stalled @19 :Bool;
 }
 
 struct KeyReport {

@@ -141,7 +141,7 @@ ShardReplica& ClusterNode::first_replica() {
 NodeRow ClusterNode::describe() const {
   NodeRow self{name(), node_.advertised(endpoint())};
   self.ports = prober_.findings();
-  self.format = kTaskGroupsStoreFormat;
+  self.format = kSettingsStoreFormat;
   const MutexLock lock(mutex_);
   for (const auto& [shard, replica] : replicas_) self.replicas[shard] = replica.state();
   self.digests = {{"policies", to_hex(digests_.policies)},

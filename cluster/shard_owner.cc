@@ -56,10 +56,12 @@ Status ShardOwner::bind_store() {
               .record_swarms = std::bind_front(&ShardOwner::record_swarms, this),
               .failing_tasks = [this] { return lease_.failures().current(); },
               .counters = [this] { return counters(); }};
-  if (copy_.position().format < kTaskGroupsStoreFormat)
-    binding_.older_node = [this] {
-      return node_.directory->view()->node_below(kTaskGroupsStoreFormat);
+  binding_.older_nodes = [this, reached = copy_.position().format] {
+    const auto below = [&](std::uint64_t format) {
+      return reached < format ? node_.directory->view()->node_below(format) : std::string();
     };
+    return OlderNodes{below(kTaskGroupsStoreFormat), below(kSettingsStoreFormat)};
+  };
   return {};
 }
 
@@ -82,7 +84,7 @@ Status ShardOwner::load(AccessRulesPtr rules) {
   options.data = node_.shard_path(row_.id);
   options.core.access = std::move(rules);
   options.core.never_restored = row_.generation == 0;
-  options.core.older_node = binding_.older_node();
+  options.core.older_nodes = binding_.older_nodes();
   options.shard = &binding_;
   options.core.schedules.clear();
   for (const Schedule& schedule : node_.runtime.core.schedules) {

@@ -73,7 +73,7 @@ void Coordinator::dispatch(const Event& event) {
       },
       [&](const Measured& measured) {
         step_->set_room(measured);
-        step_->set_older_node(measured.older_node);
+        step_->set_older_nodes(measured.older_nodes);
         // Each swarm may have tombstones to give up.
         if (step_->memory_is_short()) (void)swarms_->touch_all();
         status_->on_measured(measured);
@@ -112,6 +112,7 @@ void Coordinator::finish(const Now& now, Actions& actions) {
   const auto before_rounds = static_cast<std::ptrdiff_t>(actions.send.size());
   rounds_->conclude_finished();
   const auto after_rounds = static_cast<std::ptrdiff_t>(actions.send.size());
+  rounds_->store_added_schedules();
   membership_->release_ended_sessions();
   swarms_->finish_group();
   // Send the one broadcast with the new state before a round's many individual results.

@@ -8,7 +8,7 @@ CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
                               const RoundService& rounds) {
   CoordinatorGauges all;
   all.writable = step.writable();
-  all.schedules = rounds.scheduler().status(step.now(), step.wall_millis());
+  all.schedules = rounds.schedules();
   all.rounds = step.round_durations();
   for (const Swarm& swarm : swarms.all()) {
     const SwarmId& id = swarm.ledger.id();

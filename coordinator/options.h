@@ -17,6 +17,7 @@
 #include "coordinator/agent_limits.h"
 #include "coordinator/state/sessions.h"
 #include "features/tasks/limits.h"
+#include "protocol/event.h"
 #include "protocol/schedule.h"
 #include "resolver/policy.h"
 
@@ -69,8 +70,7 @@ struct CoordinatorOptions {
   std::optional<std::int64_t> bump_wall_millis;
   // The store began all of its epochs by itself, as after a reboot; see protocol/epoch_family.h.
   bool never_restored = false;
-  // A node that would stop following the shard at kTaskGroupsStoreFormat. Measured updates it.
-  std::string older_node{};
+  OlderNodes older_nodes{};  // Measured updates it
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
   std::optional<std::set<std::string>> keys;
   // The same for the ids of HTTP tokens.

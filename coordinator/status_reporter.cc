@@ -7,7 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
+#include "base/limits.h"
 #include "coordinator/inspection/views.h"
+#include "protocol/features.h"
 
 namespace waggle::coord {
 namespace {
@@ -46,13 +50,27 @@ std::string relays_document(const std::vector<RelayInfo>& relays) {
 }  // namespace
 
 void StatusReporter::answer_schedules(const Session& session, QueryResult& result) const {
-  result.schedules = rounds_.scheduler().status(step_.now(), step_.wall_millis());
-  if (session.inner) return;
+  constexpr std::size_t kSchedulesOfOlderClients = 64;
+  result.schedules = rounds_.schedules();
   std::erase_if(result.schedules, [&](const ScheduleInfo& info) {
     const SwarmId& swarm = info.schedule.swarm;
-    return (session.who != nullptr && !session.who->enters(swarm)) ||
-           !access_.rights_of(session.who, session.writer(), swarm)->everything(Act::kRead);
+    return !session.inner &&
+           ((session.who != nullptr && !session.who->enters(swarm)) ||
+            !access_.rights_of(session.who, session.writer(), swarm)->everything(Act::kRead));
   });
+  const std::size_t most = (session.features & kFeatureManySchedules) != 0
+                               ? limits::kSchedules
+                               : kSchedulesOfOlderClients;
+  if (result.schedules.size() <= most) return;
+  std::erase_if(result.schedules,
+                [&](const auto& info) { return info.schedule.swarm != session.swarm; });
+  result.text = fmt::format("there are over {} schedules, so only those of swarm '{}' are listed",
+                            most, session.swarm.value());
+  if (most == limits::kSchedules && result.schedules.size() <= most) return;
+  result.schedules.clear();
+  result.code = Code::kUnsupported;
+  result.text =
+      fmt::format("this client can list at most {} schedules; upgrade it, or remove some", most);
 }
 
 void StatusReporter::answer_status(const Session& session, QueryResult& result) const {

@@ -20,6 +20,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
       tasks(step, ledger, deferred_rows, rules, claims),
+      schedules(step, ledger, deferred_rows, tasks),
       proposal_rules(step, ledger, members, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
       mail(step, ledger, members, access),
@@ -39,15 +40,16 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
       activity(step, ledger, claims.table(), tasks) {
-  services = {&members,   &claims,   &proposals,     &waits,        &tasks,          &retention,
-              &ephemeral, &presence, &subscriptions, &conflicts,    &expiry,         &publisher,
-              &journal,   &realtime, &trees,         &ancestors,    &lost_agents,    &mail,
-              &claimants, &values,   &activity,      &spent_offers, &early_decisions};
+  services = {&members,   &claims,   &proposals,     &waits,        &tasks,           &retention,
+              &ephemeral, &presence, &subscriptions, &conflicts,    &expiry,          &publisher,
+              &journal,   &realtime, &trees,         &ancestors,    &lost_agents,     &mail,
+              &claimants, &values,   &activity,      &spent_offers, &early_decisions, &schedules};
   claims.set_delegate(tasks);
   claims.set_release_observer([this](const Claim& claim) { activity.on_released(claim); });
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
   writes.add_handler(proposals);
+  writes.add_handler(schedules);  // its keys are below those of tasks
   writes.add_handler(tasks);
   writes.add_handler(presence);
   writes.add_handler(mail);

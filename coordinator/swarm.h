@@ -19,6 +19,7 @@
 #include "coordinator/realtime/realtime_service.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/rounds/round_journal.h"
+#include "coordinator/schedules/schedule_service.h"
 #include "coordinator/services/activity.h"
 #include "coordinator/services/ephemeral_service.h"
 #include "coordinator/services/key_expiry.h"
@@ -68,6 +69,7 @@ struct Swarm {
   CommitGate gate;
   WriteRules rules;
   TaskService tasks;
+  ScheduleService schedules;
   ProposalRules proposal_rules;
   ProposalService proposals;
   MailService mail;

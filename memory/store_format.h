@@ -20,5 +20,7 @@ inline constexpr std::uint64_t kDetachedStoreFormat = 5;
 // log get this format at the first use, and a snapshot has it only while such tasks or groups
 // exist.
 inline constexpr std::uint64_t kTaskGroupsStoreFormat = 6;
+// In the same way: groups have limits or pauses that end, or schedules were added or paused.
+inline constexpr std::uint64_t kSettingsStoreFormat = 7;
 
 }  // namespace waggle

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
+#include "ops/durations.h"
 
 namespace waggle::cli {
 namespace {
@@ -73,14 +74,27 @@ Result<std::string> task_done_report(std::string_view result_json, std::string_v
 
 Result<std::string> task_failed_report(std::string_view why, bool retry,
                                        std::optional<std::int64_t> retry_after_millis,
-                                       std::string_view output) {
+                                       std::string_view output, bool throttled) {
   Json::Object fields;
   fields["state"] = "failed";
+  if (throttled) fields["throttled"] = true;
   if (!why.empty()) fields["why"] = start_of_text(why, limits::kTaskWhyBytes);
   if (!output.empty()) fields["output"] = end_of_text(output, limits::kTaskOutputBytes);
   fields["retry"] = retry;
   if (retry_after_millis) fields["retry_after_ms"] = *retry_after_millis;
   return validated_report(std::move(fields));
+}
+
+Result<Json> with_task_durations(Json task) {
+  for (const std::string name : {"deadline", "backoff"}) {
+    const Json* const given = task.find(name);
+    if (given == nullptr || given->text() == nullptr || task.find(name + "_ms") != nullptr)
+      continue;
+    const Result<std::int64_t> millis = parse_duration(*given->text());
+    if (!millis) return failed(Code::kRejected, name + ": " + millis.error().text);
+    task.set(name + "_ms", *millis).erase(name);
+  }
+  return task;
 }
 
 std::string task_retry_report() {

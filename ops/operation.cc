@@ -68,9 +68,9 @@ const std::vector<Operation>& operations() {
   static const std::vector<Operation> kTable = [] {
     std::vector<Operation> table;
     for (const auto section :
-         {read_rows, write_rows, history_rows, round_rows, claim_rows, guard_rows, task_rows,
-          message_rows, proposal_rows, presence_rows, realtime_rows, conflict_rows, inspection_rows,
-          subscription_rows, tree_rows, session_rows, admin_rows})
+         {read_rows, write_rows, history_rows, round_rows, schedule_rows, claim_rows, guard_rows,
+          task_rows, message_rows, proposal_rows, presence_rows, realtime_rows, conflict_rows,
+          inspection_rows, subscription_rows, tree_rows, session_rows, admin_rows})
       for (Operation& row : section()) table.push_back(std::move(row));
     for (Operation& row : table)
       if (row.touches == nullptr && row.build != nullptr) row.touches = touches::command;

@@ -133,6 +133,7 @@ void add_claim_result(Json& out, const ClaimResult& result) {
   if (result.token) out.set("token", result.token.value());
   if (result.ttl_millis != 0) out.set("ttl_ms", result.ttl_millis);
   if (result.checkpoint) out.set("checkpoint", value_json(*result.checkpoint));
+  if (result.held_back) out.set("held_back", true);
   if (!result.text.empty()) out.set("text", result.text);
 }
 

@@ -1,10 +1,17 @@
 #include "ops/timestamp.h"
 
+#include <algorithm>
 #include <chrono>
+#include <ctime>
+#include <iomanip>
+#include <locale>
+#include <sstream>
+#include <string>
 
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "ops/durations.h"
 
 namespace waggle::cli {
 namespace {
@@ -64,6 +71,31 @@ Result<std::int64_t> parse_timestamp(std::string_view text) {
         fmt::format("expected an RFC 3339 timestamp such as 2025-03-01T12:00:00Z, got '{}'",
                     printable(text, 64)));
   return (chrono::sys_days(date) + time).time_since_epoch().count();
+}
+
+Result<std::int64_t> parse_delay(std::string_view text, std::int64_t wall_millis) {
+  constexpr std::string_view kSpace = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
+  const std::string value(text.substr(0, text.find_last_not_of(kSpace) + 1));
+  const bool is_number = value.find_first_not_of("0123456789.") == std::string::npos;
+  if (const auto millis = parse_duration(is_number ? value + "s" : value)) return *millis;
+  const auto until = [&](std::int64_t millis) {
+    return std::max<std::int64_t>(millis - wall_millis, 0);
+  };
+  if (const auto micros = parse_timestamp(value)) return until((*micros + 999) / 1'000);
+  // The three forms of RFC 9110. The mark shows that all of the text was read.
+  for (const char* form :
+       {"%a, %d %b %Y %H:%M:%S GMT|", "%A, %d-%b-%y %H:%M:%S GMT|", "%a %b %d %H:%M:%S %Y|"}) {
+    std::istringstream in(value + "|.");
+    in.imbue(std::locale::classic());
+    std::tm date{};
+    if (in >> std::get_time(&date, form) && in.tellg() == std::ssize(value) + 1)
+      return until(1'000 * timegm(&date));
+  }
+  return failed(Code::kRejected,
+                fmt::format("'{}' is not a delay: expected a duration such as 30s, or the seconds "
+                            "or the date of a Retry-After header",
+                            printable(value, 64)));
 }
 
 }  // namespace waggle::cli

@@ -43,7 +43,8 @@ inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} <<
 // OfferOutcome::fate, Offer::serial, OfferBasis::since and BaseDetails::after_offer.
 inline constexpr std::uint64_t kFeatureOfferFates = std::uint64_t{1} << 42;
 inline constexpr std::uint64_t kFeatureColonInTaskIds = std::uint64_t{1} << 44;
-inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
+inline constexpr std::uint64_t kFeatureManySchedules = std::uint64_t{1} << 45;  // over 64 in a list
+inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;     // Offer::basis
 // Mutation::kind. An agent with it rebuilds the writes behind a refused one before it confirms the
 // refusal, and a coordinator with it postpones those writes until then.
 inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
@@ -84,7 +85,8 @@ inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
 inline constexpr std::uint64_t kFeatures =
     kRequiredFeatures | kFeatureIncompleteAnswers | kFeatureBases | kFeatureSlowLinks |
-    kFeatureDetachedValues | kFeatureOfferFates | kFeatureStandingWaits | kFeatureColonInTaskIds;
+    kFeatureDetachedValues | kFeatureOfferFates | kFeatureStandingWaits | kFeatureColonInTaskIds |
+    kFeatureManySchedules;
 
 [[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
   return (features & kRequiredFeatures) == kRequiredFeatures;

@@ -43,7 +43,10 @@ enum class AuxTable : char {
   kBlockedEntities = 'b',
   kTrailGaps = 't',
   kTaskStarts = 'q',
-  kTaskFormat = 'x',  // has a row while the swarm needs kTaskGroupsStoreFormat
+  // Has the row "" while the swarm needs kTaskGroupsStoreFormat, and others for
+  // kSettingsStoreFormat.
+  kTaskFormat = 'x',
+  kSchedules = 'z',
   kEphemeralWriters = 'w'
 };
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
@@ -72,6 +75,7 @@ struct StoredSchedule {
   std::string rhythm = {};  // the settings that gave the due times
   // What the zone's clock showed at the last due time, or 0. Another node may have other rules.
   std::int64_t served_local_millis = 0;
+  Revision served_request = {};  // the last request for a run by hand
   friend bool operator==(const StoredSchedule&, const StoredSchedule&) = default;
 };
 // The store as a whole.

@@ -37,6 +37,9 @@ struct ScheduleInfo {
   std::string last_text = {};
   std::string task_title = {};         // empty for a round
   std::string time_zone_version = {};  // of the coordinator's database; empty without `cron`
+  bool added = false;                  // at run time, instead of in the configuration
+  bool paused = false;
+  bool stalled = false;  // it skips its due times for a task that has been open for long
 
   [[nodiscard]] bool adds_tasks() const { return !task_title.empty(); }
 };

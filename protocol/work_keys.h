@@ -8,8 +8,10 @@ namespace waggle {
 
 inline constexpr std::string_view kClaimKeys = "~claim/";
 inline constexpr std::string_view kTaskKeys = "~task/";
-// Followed by the name of a paused group. No task id contains a slash.
+// Followed by the name of a group or a schedule. No task id contains a slash. Schedules are below
+// kTaskKeys because every release reserves those keys, so none takes one for ordinary data.
 inline constexpr std::string_view kTaskGroupKeys = "~task/group/";
+inline constexpr std::string_view kScheduleKeys = "~task/schedule/";
 
 // In the metadata of a task's deletion: also cancel the tasks that depend on it.
 inline constexpr const char* kDependentsMetadata = "dependents";

@@ -34,6 +34,7 @@ constexpr CounterMetric kEventMetrics[] = {
     {"tasks_added", "waggle_tasks_added_total", "Tasks added."},
     {"tasks_done", "waggle_tasks_done_total", "Tasks completed."},
     {"tasks_failed", "waggle_tasks_retried_total", "Failed task attempts that will be retried."},
+    {"tasks_throttled", "waggle_tasks_throttled_total", "Attempts whose worker was throttled."},
 };
 
 constexpr CounterMetric kMeasuredMetrics[] = {
@@ -130,7 +131,8 @@ void add_schedule_metrics(const ScheduleInfo& info, MetricSet& out) {
   const MetricLabels labels{{"swarm", info.schedule.swarm.value()},
                             {"schedule", info.schedule.name}};
   out.counter("waggle_schedule_runs_total", "Runs of the schedule.", info.runs, labels);
-  out.gauge("waggle_schedule_failing", "1 if the last run failed.", last_run_failed(info), labels);
+  out.gauge("waggle_schedule_failing", "1 if the last run failed, or it has skipped for an hour.",
+            last_run_failed(info), labels);
   out.gauge("waggle_schedule_last_run_timestamp_seconds", "Time of the last run, or 0.",
             static_cast<double>(info.last_wall_millis) / 1000, labels);
 }
@@ -148,7 +150,8 @@ void add_relay_metrics(const std::vector<RelayInfo>& relays, MetricSet& out) {
 }  // namespace
 
 bool last_run_failed(const ScheduleInfo& schedule) {
-  return !schedule.last_outcome.empty() &&
+  if (schedule.stalled) return true;
+  return !schedule.paused && !schedule.last_outcome.empty() &&
          schedule.last_outcome != to_text(RoundOutcome::kResolved) &&
          schedule.last_outcome != to_text(RoundOutcome::kUnchanged) &&
          schedule.last_outcome != kTaskAdded && schedule.last_outcome != kTaskSkipped;

@@ -76,8 +76,10 @@ COORDINATOR_ORDER = """
     rounds/instance_votes offers/offer_bases rounds/round rounds/rounds rounds/round_survey
     rounds/round_keys offers/share_handover offers/skip_check
     rounds/round_settlement rounds/round_amendment rounds/round_journal
-    rounds/round_request rounds/round_report schedules/cron schedules/scheduler rounds/round_committer
+    rounds/round_request rounds/round_report schedules/cron schedules/schedule_document
+    schedules/scheduler schedules/schedule_service rounds/round_committer
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
+    inspection/worker_views
     inspection/tree_views inspection/wait_graph inspection/diagnosis inspection/group_findings
     inspection/task_findings inspection/claim_findings inspection/team_findings
     inspection/wait_survey inspection/wait_findings

@@ -25,11 +25,15 @@
 
 namespace waggle {
 
+struct Schedule;
+struct SyncSchedule;
+
 struct Stub;
 struct TaskDraft;
 struct ValueSource;
 
 [[nodiscard]] Result<std::string> document_of(const TaskDraft& draft);
+[[nodiscard]] Result<Schedule> schedule_of(const SyncSchedule& one);
 [[nodiscard]] Failure to_failure(Error error);
 [[nodiscard]] inline std::unexpected<Failure> failure(StatusCode code, std::string text) {
   return std::unexpected(Failure{code, std::move(text)});

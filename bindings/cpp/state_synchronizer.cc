@@ -23,7 +23,7 @@
 #include "bindings/cpp/voting_algorithm.h"
 #include "consensus/limits.h"
 #include "coordinator/options.h"
-#include "coordinator/schedules/scheduler.h"
+#include "coordinator/schedules/schedule_document.h"
 #include "features/presence/checks.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
@@ -35,15 +35,8 @@ namespace waggle {
 namespace {
 
 Status add_sync_schedule(const SyncSchedule& one, CoordinatorOptions& options) {
-  if (one.task && !one.task->id.empty())
-    return failed(Code::kRejected, "a recurring task gets its id from its schedule; omit `id`");
-  const Result<std::string> task = one.task ? document_of(*one.task) : std::string();
-  if (!task) return std::unexpected(task.error());
-  const RoundOptions round{.priority = static_cast<Priority>(one.priority),
-                           .min_offers = one.min_offers};
-  return add_schedule({round, one.name, SwarmId(one.swarm), to_keys(one.keys),
-                       bounded(one.every).count(), one.cron, one.time_zone, *task, one.overlap},
-                      options.schedules);
+  const Result<Schedule> schedule = schedule_of(one);
+  return schedule ? add_schedule(*schedule, options.schedules) : to_status(schedule);
 }
 
 Status add_anonymizers(const std::map<std::string, presence::Anonymizer>& anonymizers,

@@ -22,6 +22,7 @@
 #include "features/tasks/task_filter.h"
 #include "ops/builders.h"
 #include "ops/queries/inspection.h"
+#include "ops/timestamp.h"
 #include "ops/waits.h"
 #include "ops/worker_times.h"
 #include "protocol/work_keys.h"
@@ -32,6 +33,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kTaskTimeout = std::chrono::seconds(10);
 constexpr std::chrono::seconds kWorkStopTime{5};
+constexpr std::chrono::milliseconds kAnnouncementTime{200};
 
 bool is_outage(StatusCode code) {
   return code == StatusCode::kTimeout || code == StatusCode::kUnavailable ||
@@ -42,7 +44,8 @@ std::int64_t start_millis(std::chrono::system_clock::time_point start) {
   return std::chrono::ceil<std::chrono::milliseconds>(start.time_since_epoch()).count();
 }
 
-Expected<void> report_on_group(SwarmAgent& agent, std::string_view group, const char* report) {
+Expected<void> report_on_group(SwarmAgent& agent, std::string_view group,
+                               const std::string& report) {
   if (const Status shape = check_task_group(group); !shape) return failure_of(shape);
   return outcome_of(
       agent.commit(WriteGroup().put_json(task_group_key(group).value(), report), kTaskTimeout));
@@ -56,6 +59,18 @@ Result<std::string> done_report(const TaskEnd& end) {
   Result<Json> writes = writes_of(end.writes);
   if (!writes) return std::unexpected(std::move(writes.error()));
   return cli::task_done_report(end.result_json, end.writes.empty() ? "" : to_json(*writes));
+}
+
+Result<std::string> failure_report(const WorkFailure& failure) {
+  const bool overflows = failure.output.empty() && failure.why.size() > limits::kTaskWhyBytes;
+  std::optional<std::int64_t> delay;
+  if (failure.retry_after) delay = failure.retry_after->count();
+  return cli::task_failed_report(failure.why, failure.retry, delay,
+                                 overflows ? failure.why : failure.output, failure.throttled);
+}
+
+TaskOutcome outcome_of_failure(const WorkFailure& failure) {
+  return failure.throttled ? TaskOutcome::kThrottled : TaskOutcome::kFailed;
 }
 
 std::expected<TaskEnd, WorkFailure> run_catching(const TaskWork& work, const HeldTask& task,
@@ -132,9 +147,11 @@ class TaskBoard::Attempt {
       agent_.running_tasks().warn(
           fmt::format("the work on task '{}' has not stopped, and occupies a worker", task_.id));
     });
+    const StopTimer draining(grace_ > kAnnouncementTime ? interrupt : std::stop_token(),
+                             kAnnouncementTime, [this] { announce_draining(); });
     auto end = run_catching(work, task_, stop_.get_token());
-    if (!end && end.error().retry && interrupt.stop_possible() && !survived_interrupt &&
-        !sleep_unless_stopped(limits::kBeforeInterrupt, interrupt))
+    if (!end && end.error().retry && !end.error().throttled && interrupt.stop_possible() &&
+        !survived_interrupt && !sleep_unless_stopped(limits::kBeforeInterrupt, interrupt))
       stop_.request_stop();
     return end;
   }
@@ -144,10 +161,19 @@ class TaskBoard::Attempt {
   }
 
   Expected<TaskOutcome> fail(const WorkFailure& failure) {
-    const bool overflows = failure.output.empty() && failure.why.size() > limits::kTaskWhyBytes;
-    return send(*cli::task_failed_report(failure.why, failure.retry, std::nullopt,
-                                         overflows ? failure.why : failure.output),
-                TaskOutcome::kFailed);
+    const Result<std::string> report = failure_report(failure);
+    if (report) return send(*report, outcome_of_failure(failure));
+    agent_.running_tasks().warn(fmt::format("task '{}': {}", task_.id, report.error().text));
+    return fail({failure.why, failure.retry, failure.output, failure.throttled && failure.retry});
+  }
+
+  // It only informs `why`.
+  void announce_draining() {
+    ClaimCommand command;
+    command.verb = ClaimVerb::kRenew;
+    command.pattern = key_of(task_.id);
+    command.draining = true;
+    (void)agent_.parts_->ask_for<ClaimDone>(std::move(command), kAnnouncementTime, "run_next()");
   }
 
   Expected<TaskOutcome> send(const std::string& report, TaskOutcome outcome) {
@@ -160,6 +186,13 @@ class TaskBoard::Attempt {
     if (written->ok()) return outcome;
     if (written->reason == "closed") return release(TaskOutcome::kCancelled);
     if (written->reason == "stale_token") return release(TaskOutcome::kLost);
+    // An older coordinator knows no throttling.
+    if (outcome == TaskOutcome::kThrottled && written->code == StatusCode::kRejected) {
+      agent_.running_tasks().warn(fmt::format("task '{}': {}", task_.id, written->text));
+      Json plain = parse_json(report).value();
+      plain.erase("throttled");
+      return send(to_json(plain), TaskOutcome::kFailed);
+    }
     if (outcome == TaskOutcome::kDone)
       return fail({written->text, /*retry=*/written->reason != "too_large"});
     const TaskOutcome released = release(TaskOutcome::kLost);
@@ -194,8 +227,8 @@ class TaskBoard::Attempt {
 };
 
 std::string_view name_of(TaskOutcome outcome) {
-  constexpr std::array<std::string_view, 7> kNames = {
-      "done", "failed", "cancelled", "timed out", "lost", "given back", "unknown"};
+  constexpr std::array<std::string_view, 8> kNames = {
+      "done", "failed", "cancelled", "timed out", "lost", "given back", "unknown", "throttled"};
   return kNames.at(static_cast<std::size_t>(outcome));
 }
 
@@ -309,16 +342,24 @@ Expected<void> TaskBoard::done(std::string_view id, const TaskEnd& end) {
 }
 
 Expected<void> TaskBoard::fail(std::string_view id, std::string_view why, bool retry) {
-  const Result<std::string> json = cli::task_failed_report(why, retry);
-  if (!json) return failure_of(json);
-  return report(id, *json, TaskOutcome::kFailed);
+  return fail_with(id, WorkFailure{std::string(why), retry});
 }
 
 Expected<void> TaskBoard::fail(std::string_view id, std::string_view why,
                                std::chrono::milliseconds retry_after) {
-  const Result<std::string> json = cli::task_failed_report(why, true, retry_after.count());
+  return fail_with(id, WorkFailure{.why = std::string(why), .retry_after = retry_after});
+}
+
+Expected<void> TaskBoard::fail_with(std::string_view id, const WorkFailure& failure) {
+  const Result<std::string> json = failure_report(failure);
   if (!json) return failure_of(json);
-  return report(id, *json, TaskOutcome::kFailed);
+  return report(id, *json, outcome_of_failure(failure));
+}
+
+Expected<std::chrono::milliseconds> parse_retry_after(std::string_view header) {
+  const auto millis = cli::parse_delay(header, start_millis(std::chrono::system_clock::now()));
+  if (!millis) return failure_of(millis);
+  return std::chrono::milliseconds(*millis);
 }
 
 Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& ids,
@@ -368,6 +409,18 @@ Expected<void> TaskBoard::change(std::string_view id, const TaskChange& wanted) 
 
 Expected<void> TaskBoard::pause(std::string_view group) {
   return report_on_group(agent_, group, kPauseReport);
+}
+
+Expected<void> TaskBoard::pause_for(std::string_view group, std::chrono::milliseconds duration) {
+  return report_on_group(
+      agent_, group, Json::object({{"state", "paused"}, {"for_ms", duration.count()}}).canonical());
+}
+
+Expected<void> TaskBoard::limit(std::string_view group, const GroupLimits& limits) {
+  Json report = Json::object({{"state", "limited"}, {"clear", limits.clear}});
+  if (!limits.rates.empty()) report.set("rates", json_texts(limits.rates));
+  if (limits.concurrency > 0) report.set("concurrency", std::uint64_t{limits.concurrency});
+  return report_on_group(agent_, group, report.canonical());
 }
 
 Expected<void> TaskBoard::resume(std::string_view group) {

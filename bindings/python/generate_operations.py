@@ -47,7 +47,7 @@ POSITIONAL = {"value", "amount", "entity", "result", "why"}
 LEADING = {"claim_handover": ["pattern", "to"], "message_send": ["to", "body"]}
 # make_call() converts more than the schema allows.
 WIDER = {"amount": "float | Decimal", "elements": "Sequence[object] | Mapping[str, Any]",
-         "not_before": "datetime | Duration"}
+         "not_before": "datetime | Duration", "retry_after": "datetime | Duration"}
 SCALARS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool"}
 
 Schema = dict[str, Any]

@@ -107,7 +107,7 @@ class TypeWriter:
             return " | ".join(map(json.dumps, schema["enum"]))
         if choices:
             return " | ".join(dict.fromkeys(self.type_of(one, field, indent) for one in choices))
-        if self.arguments and field == "not_before":
+        if self.arguments and field in ("not_before", "retry_after"):
             return "string | number | Date"
         if self.arguments and is_duration(schema):
             return "Duration"

@@ -51,8 +51,13 @@ std::string_view select_retry(Arguments& arguments) {
   return "task_retry_all";
 }
 
-Status check_retry_options(Arguments& arguments) {
-  if (arguments.json().members().size() == 1) return {};
+std::string_view select_cancel(Arguments& arguments) {
+  return arguments.has("task_id") || arguments.json().members().empty() ? "task_cancel"
+                                                                        : "task_cancel_all";
+}
+
+Status check_one_task(Arguments& arguments) {
+  if (arguments.json().members().size() == (arguments.has("dependents") ? 2U : 1U)) return {};
   return wrong("give either TASK, or --all or filters such as --title");
 }
 
@@ -243,7 +248,8 @@ ArgumentHooks hooks_of(const Operation& operation) {
       {"erase", {.expand = set_erased_type}},
       {"claim", {.expand = warn_of_literal_paths}},
       {"task_add", {.expand = add_trace_context}},
-      {"task_retry", {.select = select_retry, .expand = check_retry_options}},
+      {"task_retry", {.select = select_retry, .expand = check_one_task}},
+      {"task_cancel", {.select = select_cancel, .expand = check_one_task}},
       {"task_wait", {.timeout_parameter = "wait"}},
       {"message_send", {.expand = arrange_message_words, .load = load_message_body}},
       {"node_create", {.load = load_node_content}},

@@ -230,7 +230,9 @@ int ClaimedRun::attend() {
     if (const std::optional<int> result = reap_children(child_)) code = code_of(*result);
     if (!lost_ && watchdog.fired())
       lose("it expired while this process was suspended or waited for a slow link");
+    const bool was_draining = draining_since_.has_value();
     if (const int signal = next_signal(); signal != 0) pass_on(signal);
+    if (draining_since_ && !was_draining) renew_at = Clock::now();  // tells the coordinator
     if (code && !others_live(processes)) return *code;
     if (lost_ && cause_ == ClaimEndCause::kCancelled && Clock::now() >= renew_at) {
       // It is refused, but keeps the task's place in its group.
@@ -331,6 +333,7 @@ ClaimRequest ClaimedRun::request_to(ClaimVerb verb) const {
   request.request = RequestId();
   request.verb = verb;
   request.checkpoint.reset();
+  request.draining = draining_since_.has_value();
   if (verb == ClaimVerb::kRelease) request.ttl_millis = 0;
   return request;
 }

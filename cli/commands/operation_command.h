@@ -39,8 +39,9 @@ int print_claim_waiters(const Arguments& reply);
 // Text output of a successful reply.
 int print_compaction(const Invocation& call, const Arguments& reply);
 int print_agents(const Invocation& call, const Arguments& reply);
+int print_task_workers(const Invocation& call, const Arguments& reply);
 int print_task_groups(const Invocation& call, const Arguments& reply);
-int print_retried_tasks(const Invocation& call, const Arguments& reply);
+int print_changed_tasks(const Invocation& call, const Arguments& reply);
 int print_proposals(const Invocation& call, const Arguments& reply);
 int print_proposal(const Invocation& call, const Arguments& reply);
 int print_receipts(const Invocation& call, const Arguments& reply);

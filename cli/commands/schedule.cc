@@ -22,13 +22,14 @@ int print_schedules(const Invocation& /*call*/, const Arguments& reply) {
         schedule.integer("every_ms") > 0
             ? duration_text(schedule.integer("every_ms"))
             : fmt::format("{} ({})", schedule.text("cron"), schedule.text("time_zone"));
+    if (schedule.flag("stalled")) last += " (stalled)";
+    const std::string next = schedule.flag("paused") ? "paused" : schedule.text("next_run");
     rows.push_back({printable(schedule.text("name")), schedule.text("swarm"), printable(work, 40),
                     printable(every), schedule.text("runs"),
-                    schedule.text("next_run") + (schedule.flag("running") ? " (running)" : ""),
-                    printable(last)});
+                    next + (schedule.flag("running") ? " (running)" : ""), printable(last)});
   }
-  return print_table(rows,
-                     "no schedules; add a [[schedule]] section to the coordinator's configuration");
+  if (reply.has("text")) say(reply.text("text"));
+  return print_table(rows, "no schedules; add one with `waggle schedule add`");
 }
 
 }  // namespace waggle::cli

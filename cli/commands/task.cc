@@ -1,4 +1,4 @@
-// Output of `waggle task ls`, `groups`, `retry`, `show` and `wait`.
+// Output of `waggle task ls`, `groups`, `workers`, `retry`, `cancel`, `show` and `wait`.
 
 #include <algorithm>
 #include <utility>
@@ -70,14 +70,31 @@ int print_task_groups(const Invocation& call, const Arguments& reply) {
                     rates.empty() ? "-" : rates});
   }
   return print_table(
-      rows, fmt::format("no group that you may read is paused or has open tasks in swarm '{}'",
-                        call.options.swarm));
+      rows,
+      fmt::format("no group that you may read is paused, limited or has open tasks in swarm '{}'",
+                  call.options.swarm));
 }
 
-int print_retried_tasks(const Invocation& call, const Arguments& reply) {
+int print_task_workers(const Invocation& call, const Arguments& reply) {
+  const auto cell = [](const std::vector<std::string>& names) {
+    return names.empty() ? "-" : printable(fmt::format("{}", fmt::join(names, ",")), 60);
+  };
+  TableRows rows = {{"WORKER", "STATE", "CAN", "WAITS FOR", "HOLDS"}};
+  for (const Arguments& worker : items_of(reply, "workers"))
+    rows.push_back(
+        {printable(worker.text("worker")), worker.text("state"), cell(worker.texts("can")),
+         worker.flag("waits") ? cell(worker.texts("of")) : "-", cell(worker.texts("holds"))});
+  return print_table(
+      rows, fmt::format("no worker holds or asks for tasks in swarm '{}'", call.options.swarm));
+}
+
+int print_changed_tasks(const Invocation& call, const Arguments& reply) {
   std::string lines;
-  for (const std::string& id : reply.texts("retried")) lines += id + '\n';
-  if (lines.empty()) say(fmt::format("no dead task matches in swarm '{}'", call.options.swarm));
+  const bool retried = reply.has("retried");
+  for (const std::string& id : reply.texts(retried ? "retried" : "cancelled")) lines += id + '\n';
+  if (lines.empty())
+    say(fmt::format("no {}dead task matches in swarm '{}'", retried ? "" : "open or ",
+                    call.options.swarm));
   return print(lines) ? kExitDone : kExitFailure;
 }
 
@@ -105,8 +122,9 @@ int print_task(const Invocation&, const Arguments& reply) {
   if (reply.has("holder"))
     text += fmt::format("held by {} under token {}\n", holder_cell(reply), reply.text("token"));
   for (const TaskFailure& failure : task.failures)
-    text += fmt::format("failed {} on worker {}: {}\n", wall_text(failure.wall_millis),
-                        writer_word(failure.by), printable(failure.why));
+    text += fmt::format("{} {} on worker {}: {}\n", failure.throttled ? "throttled" : "failed",
+                        wall_text(failure.wall_millis), writer_word(failure.by),
+                        printable(failure.why));
   if (!task.failures.empty()) text += output_lines(task.failures.back().output);
   if (task.ended_wall_millis > 0)
     text += fmt::format("ended {} by {}\n", wall_text(task.ended_wall_millis),

@@ -107,7 +107,7 @@ class TaskWorker {
       tally_.worked = true;
       outcome = ended ? end_in_transit(*taken) : run_attempt(*taken);
       print_outcome(outcome);
-      all_done = all_done && outcome == "done";
+      all_done = all_done && (outcome == "done" || outcome == "throttled");
       if (run_.signal() != 0) return run_.signalled();
       if (fatal_exit_code_ != 0) return fatal_exit_code_;
     }
@@ -120,6 +120,7 @@ class TaskWorker {
     std::string task_id;
     std::uint32_t earlier_failures = 0;
     std::optional<TaskState> reported;  // the state in which this attempt's report left the task
+    bool throttled = false;             // that report used no attempt
     bool cancelled = false;
     bool report_sent = false;       // by the worker, not by its command
     bool claim_unreadable = false;  // the access rules hide the task's claim
@@ -291,6 +292,7 @@ class TaskWorker {
       run_.release(true);  // frees the task's place in its group
       return to_text(TaskState::kCancelled);
     }
+    if (attempt_.throttled) return "throttled";
     if (*holder != run_.token())
       return attempt_.reported ? to_text(*attempt_.reported) : std::string_view("lost");
 
@@ -341,9 +343,11 @@ class TaskWorker {
         const Result<Task> current =
             recover_task(attempt_.task_id, document ? document->bytes : "");
         attempt_.reported = own_report(current);
+        attempt_.throttled = attempt_.reported == TaskState::kOpen && !current->failures.empty() &&
+                             current->failures.back().throttled;
         attempt_.cancelled = current && current->state == TaskState::kCancelled;
         if (attempt_.claim_unreadable && current && current->state == TaskState::kOpen &&
-            current->attempts == attempt_.earlier_failures)
+            current->attempts == attempt_.earlier_failures && !attempt_.throttled)
           holder = run_.token();
       } else if (const std::optional<Claim> held = claim_of(change.key, *change.record)) {
         holder = held->token;

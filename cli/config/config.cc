@@ -16,7 +16,7 @@
 #include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
 #include "cli/config/setters.h"
-#include "coordinator/schedules/scheduler.h"
+#include "coordinator/schedules/schedule_document.h"
 #include "features/presence/limits.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"

@@ -11,6 +11,7 @@
 #include "consensus/limits.h"
 #include "coordinator/schedules/cron.h"
 #include "features/presence/time_zone.h"
+#include "ops/builders.h"
 #include "ops/durations.h"
 #include "protocol/shape.h"
 
@@ -331,16 +332,9 @@ Status set_schedule_keys(Schedule& schedule, const RawValue& raw) {
 Status set_schedule_task(Schedule& schedule, const RawValue& raw) {
   if (const auto text = as_text(raw, "a table"); text && text->empty()) return {};
   if (raw.table.is_null()) return expected_but(R"(a table, such as { title = "report" })", raw);
-  Json task = raw.table;
-  for (const std::string name : {"deadline", "backoff"}) {
-    const Json* const given = raw.table.find(name);
-    if (given == nullptr || given->text() == nullptr || task.find(name + "_ms") != nullptr)
-      continue;
-    const Result<std::int64_t> millis = parse_duration(*given->text());
-    if (!millis) return failed(Code::kRejected, name + ": " + millis.error().text);
-    task.set(name + "_ms", *millis).erase(name);
-  }
-  schedule.task = task.canonical();
+  const Result<Json> task = with_task_durations(raw.table);
+  if (!task) return to_status(task);
+  schedule.task = task->canonical();
   return {};
 }
 
@@ -361,7 +355,10 @@ const SectionSetting<Schedule> kScheduleSettings[] = {
     {"cron", "\"\"", "Due times as a cron expression, such as \"30 9 * * mon-fri\" or \"@daily\".",
      [](Schedule& schedule, const RawValue& raw) {
        const Status read = store(as_text(raw, "a cron expression"), schedule.cron);
-       return read && !schedule.cron.empty() ? to_status(Cron::parse(schedule.cron, "UTC")) : read;
+       std::string fields = schedule.cron;
+       const std::string zone = Cron::take_zone(fields);
+       return read && !fields.empty() ? to_status(Cron::parse(fields, zone.empty() ? "UTC" : zone))
+                                      : read;
      }},
     {"time_zone", "\"UTC\"", "Time zone of `cron`, such as \"Europe/Berlin\".",
      [](Schedule& schedule, const RawValue& raw) {

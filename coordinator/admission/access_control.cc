@@ -5,6 +5,7 @@
 #include "features/mail/mail.h"
 #include "protocol/actor.h"
 #include "protocol/decision_keys.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::coord {
 namespace {
@@ -19,6 +20,7 @@ std::string refusal_text(const AgentId& agent, Act act, std::string_view what) {
 Act act_of_write(std::string_view key) {
   if (key.starts_with(kProposalKeys)) return Act::kPropose;
   if (key.starts_with(kVoteKeys)) return Act::kVote;
+  if (key.starts_with(kScheduleKeys)) return Act::kAdminister;
   return Act::kWrite;
 }
 

@@ -25,6 +25,11 @@ constexpr std::size_t kMaxDemands = 8;  // per claimant
 
 }  // namespace
 
+bool TaskDemand::suits(std::string_view id, const std::set<std::string>& needs) const {
+  const auto has = [this](const std::string& need) { return std::ranges::count(can, need) > 0; };
+  return std::ranges::all_of(needs, has) && glob_match(pattern.substr(kTaskKeys.size()), id);
+}
+
 void Claimants::on_request(const Session& session, const ClaimRequest& request) {
   if (request.verb == ClaimVerb::kRenew) note_renewal(request.token);
   const Claimant claimant{session.holder_id(), session.process};
@@ -33,6 +38,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
   notes.asked = notes.active = step_.now();
   if (is_task_key(request.pattern)) notes.worked = step_.now();
   notes.lost.reset();
+  notes.draining = notes.draining || request.draining;
   notes.attended = notes.attended || request.attended;
   if (request.verb != ClaimVerb::kTake || !check_claim_pattern(request.pattern) ||
       (is_task_key(request.pattern) && !session.rights->covers(Act::kClaim, request.pattern)))
@@ -40,6 +46,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
   notes.enclosing = request.token;
   if (!is_task_key(request.pattern)) return;
   notes.label = request.label;
+  notes.draining = false;
   // A worker that picks its tasks by id may pick any, unless it still waits for one.
   const bool picks = is_plain_key(request.pattern) && request.wait_millis <= 0;
   TaskDemand demand{picks ? std::string(kTaskKeys) + '*' : request.pattern, request.can};

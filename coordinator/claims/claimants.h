@@ -22,6 +22,7 @@ namespace waggle::coord {
 struct TaskDemand {
   std::string pattern;
   std::vector<std::string> can;
+  [[nodiscard]] bool suits(std::string_view id, const std::set<std::string>& needs) const;
   friend auto operator<=>(const TaskDemand&, const TaskDemand&) = default;
 };
 
@@ -30,6 +31,7 @@ struct ClaimantNotes {
   std::string label;                // of its latest request for a task
   FenceToken enclosing;             // it runs as the command of this claim
   bool attended = false;            // see ClaimRequest::attended
+  bool draining = false;            // see ClaimRequest::draining
   std::optional<Instant> renewed;   // one of its claims, by whichever session
   bool renews_often = false;        // it has renewed twice within a few seconds
   Instant asked;

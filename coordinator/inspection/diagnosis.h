@@ -32,6 +32,7 @@ enum class Cause : std::uint8_t {
   kDeadDependency,
   kMissingCapability,
   kNoWorker,
+  kStarvedTask,
   kFullGroup,
   kPausedGroup,
   kParkedConflict,

@@ -16,6 +16,7 @@ namespace {
 
 // Empty if the reader may not see that task.
 std::string limit_setter_text(const Diagnosis& diagnosis, Revision added) {
+  if (!added) return ", set with `waggle task limit`";
   const auto& tasks = diagnosis.context.swarm.tasks.by_age();
   const auto task = tasks.find(added);
   if (task == tasks.end() || !diagnosis.may(Act::kRead, task_key(task->second).value())) return {};
@@ -46,9 +47,11 @@ void GroupSurvey::describe(const std::string& name) {
   if (const auto group = queue_.groups().find(name); group != queue_.groups().end())
     diagnosis_.describe("group", fmt::format("Group {} is {}.", quoted_name(name),
                                              group->second.state(context_.step.now())));
-  else if (queue_.paused().contains(name))
-    diagnosis_.describe(
-        "group", fmt::format("Group {} is paused, and has no open task.", quoted_name(name)));
+  else if (queue_.settings().contains(name))
+    diagnosis_.describe("group", fmt::format("Group {} {}has no open task.", quoted_name(name),
+                                             queue_.settings_of(name).is_paused(context_.step.now())
+                                                 ? "is paused, and "
+                                                 : ""));
 }
 
 void GroupSurvey::report_held_back(const std::string& name, const Backlog& backlog) {
@@ -57,7 +60,8 @@ void GroupSurvey::report_held_back(const std::string& name, const Backlog& backl
   Finding finding{Cause::kPausedGroup, diagnosis_.changed_at(key), backlog.tasks};
   finding.text = fmt::format("{}, because {}.", tasks_text(backlog.tasks, "waits", "wait"),
                              closed_group_text(diagnosis_, name));
-  if (!queue_.groups().at(name).paused) return diagnosis_.add_fact(finding.text);
+  if (queue_.groups().at(name).opens_at != Instant::never())
+    return diagnosis_.add_fact(finding.text);
   finding.advice = "Resume the group when its tasks may run again.";
   if (diagnosis_.may(Act::kWrite, key.value()))
     finding.commands = {diagnosis_.command("task resume", name)};
@@ -134,13 +138,19 @@ bool is_held_back(const Diagnosis& diagnosis, const QueuedTask& task) {
 
 std::string closed_group_text(const Diagnosis& diagnosis, const std::string& name) {
   const TaskQueue::Group& group = diagnosis.context.swarm.tasks.queue().groups().at(name);
-  if (group.paused) return fmt::format("group {} is paused", quoted_name(name));
+  if (group.opens_at == Instant::never())
+    return fmt::format("group {} is paused", quoted_name(name));
   const Millis left = group.opens_at - diagnosis.context.step.now();
   if (left.count <= 0)
     return fmt::format("group {} is full at its limit of {}{}", quoted_name(name),
                        group.concurrency().count,
                        limit_setter_text(diagnosis, group.concurrency().set_by));
-  const auto& limit = *group.rates.at(group.reached).begin();
+  if (group.reached == 0)
+    return fmt::format(
+        "group {} {}, for another {}", quoted_name(name),
+        group.settings.throttled ? "waits because a worker was throttled" : "is paused",
+        time_left_text(left.count));
+  const TaskQueue::Limit limit = group.rates_in_force().at(group.reached);
   return fmt::format("group {} is at its rate limit of {}{}, for another {}", quoted_name(name),
                      to_text(Rate{limit.count, group.reached}),
                      limit_setter_text(diagnosis, limit.set_by), time_left_text(left.count));

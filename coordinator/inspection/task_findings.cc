@@ -1,4 +1,4 @@
-// Finds tasks that cannot start: dead dependencies and missing workers.
+// Finds tasks that cannot start: dead dependencies, and missing or occupied workers.
 
 #include <algorithm>
 #include <optional>
@@ -53,6 +53,11 @@ class TaskSurvey {
     report_dead();
     if (!supplies_.empty() && !diagnosis_.awaits_return(kWorkerReturn))
       for (const auto& [needs, supply] : supplies_) report_unserved(needs, supply.unserved);
+    for (const auto& [needs, supply] : supplies_)
+      if (supply.oldest != nullptr && supply.unserved.oldest != supply.oldest)
+        report_starved(*supply.oldest);
+    for (const std::string& worker : draining_)
+      if (diagnosis_.concerns(worker)) diagnosis_.add_fact(draining_text(worker));
     groups_.report();
   }
 
@@ -73,7 +78,7 @@ class TaskSurvey {
 
   void collect_demands() {
     for (const auto& [claimant, notes] : swarm_.claimants.all()) {
-      if (swarm_.claimants.is_gone(claimant, notes)) continue;
+      if (notes.draining || swarm_.claimants.is_gone(claimant, notes)) continue;
       for (const TaskDemand& demand : notes.demands)
         demands_.emplace(Capabilities(demand.can.begin(), demand.can.end()),
                          task_id_of(demand.pattern));
@@ -82,7 +87,9 @@ class TaskSurvey {
     for (const Claim* claim : swarm_.claims.table().all()) {
       if (!is_task_key(claim->pattern)) continue;
       const ClaimantNotes* notes = swarm_.claimants.find(claim->holder);
-      if (notes != nullptr && !notes->demands.empty()) continue;
+      if (notes != nullptr && notes->draining && may_see_claim(context_, claim->pattern))
+        draining_.insert(holding_agent(*claim));
+      if (notes != nullptr && (notes->draining || !notes->demands.empty())) continue;
       const auto slot = slots_.find(task_id_of(claim->pattern));
       if (slot != slots_.end()) demands_.emplace(slot->second.task.needs, "*");
       has_unknown_worker_ = true;
@@ -109,10 +116,10 @@ class TaskSurvey {
   void report_waiting_schedule(const Task& task) {
     if (task.by.value() != kCoordinatorName) return;
     const std::string name = task.id.substr(0, task.id.rfind('-'));
-    for (const Schedule& schedule : context_.step.options().schedules)
-      if (schedule.name == name && schedule.swarm == swarm_.ledger.id() && !schedule.overlap)
-        diagnosis_.add_fact(fmt::format("Schedule {} skips its due times while task {} is open.",
-                                        quoted_name(name), quoted_name(task.id)));
+    if (const Schedule* schedule = swarm_.schedules.find(name);
+        schedule != nullptr && !schedule->overlap)
+      diagnosis_.add_fact(fmt::format("Schedule {} skips its due times while task {} is open.",
+                                      quoted_name(name), quoted_name(task.id)));
   }
 
   // A task that has not failed can be a cause only if it is awaited, and then needs no sample.
@@ -173,7 +180,7 @@ class TaskSurvey {
           "capability",
           fmt::format("It cannot start until a worker has '{}'. No connected one does.{}",
                       fmt::join(needs, "' and '"), agent_name_advice(needs)));
-    if (swarm_.tasks.queue().paused().contains(task->group))
+    if (swarm_.tasks.queue().settings_of(task->group).is_paused(context_.step.now()))
       diagnosis_.describe("pause", fmt::format("Its group {} is paused; see `waggle task resume`.",
                                                quoted_name(task->group)));
   }
@@ -272,18 +279,58 @@ class TaskSurvey {
     Things workers;
     Things filters;
     for (const auto& [claimant, notes] : swarm_.claimants.all()) {
-      if (notes.demands.empty() || swarm_.claimants.is_gone(claimant, notes)) continue;
+      if (notes.demands.empty() || notes.draining || swarm_.claimants.is_gone(claimant, notes))
+        continue;
       const TaskDemand& demand = notes.demands.back();
       const auto has = [&](const std::string& need) {
         return std::ranges::count(demand.can, need);
       };
       if (!std::ranges::all_of(needs, has) || !diagnosis_.may(Act::kRead, demand.pattern)) continue;
-      const bool by_label = is_anonymous(claimant.agent) && !notes.label.empty();
-      workers.add("agent", by_label ? notes.label : actor_name(claimant.agent).value());
+      workers.add("agent", worker_name(claimant, notes));
       filters.add("task", task_id_of(demand.pattern));
     }
     if (workers.count == 0) return {};
     return fmt::format(" {} asked only for ids that match {}.", workers.listed(), filters.listed());
+  }
+
+  [[nodiscard]] static std::string draining_text(const std::string& worker) {
+    return fmt::format("Worker {} is draining: it finishes its tasks, and takes no more.",
+                       quoted_name(worker));
+  }
+
+  // Waiting behind urgent tasks is normal. Being overtaken by ones that came later need never end.
+  void report_starved(const TaskSlot& slot) {
+    const QueuedTask& task = slot.task;
+    Finding finding{Cause::kStarvedTask, ready_since(diagnosis_, slot)};
+    if (diagnosis_.age(finding.since_wall_millis) < diagnosis_.stall_millis() ||
+        (!task.group.empty() && swarm_.tasks.queue().groups().at(task.group).full()))
+      return;
+    const auto takes = [&](const TaskDemand& demand) { return demand.suits(task.id, task.needs); };
+    std::int32_t lowest = INT32_MAX;
+    for (const Claim* claim : swarm_.claims.table().all()) {
+      if (!is_task_key(claim->pattern) || !spend_filter_test()) continue;
+      const auto other = swarm_.tasks.active().find(task_id_of(claim->pattern));
+      const ClaimantNotes* notes = swarm_.claimants.find(claim->holder);
+      if (other == swarm_.tasks.active().end() || notes == nullptr ||
+          other->second.priority <= task.priority ||
+          other->second.added_wall_millis < finding.since_wall_millis ||
+          std::ranges::none_of(notes->demands, takes) || !is_visible(other->first))
+        continue;
+      finding.on.add("task", other->first);
+      lowest = std::min(lowest, other->second.priority);
+    }
+    if (finding.on.count == 0) return;
+    diagnosis_.explained.insert(task_key(task.id).value());
+    if (!diagnosis_.admit(finding.cause)) return;
+    finding.blocked.add("task", task.id);
+    finding.text = fmt::format(
+        "Task {} is starved: its workers are busy with tasks of higher priority that were added "
+        "later, such as {}.",
+        quoted_name(task.id), finding.on.listed());
+    finding.advice = "Add a worker, or raise the task's priority.";
+    finding.commands = {
+        diagnosis_.command("task change", task.id, fmt::format("--priority {}", lowest))};
+    diagnosis_.add(std::move(finding));
   }
 
   void report_unserved(const Capabilities& needs, const Backlog& backlog) {
@@ -307,6 +354,7 @@ class TaskSurvey {
       if (finding.on.count > 0)
         finding.text += fmt::format(" {} could do the work.", finding.on.listed());
     }
+    if (!draining_.empty()) finding.text += ' ' + draining_text(*draining_.begin());
     if (has_unknown_worker_)
       finding.text += " The capabilities of a busy worker are unknown until it asks again.";
     finding.text += last_failure_text(diagnosis_, backlog.oldest->task.id);
@@ -329,6 +377,7 @@ class TaskSurvey {
   std::string key_;  // reused, so that an access check does not allocate
   std::set<std::pair<Capabilities, std::string_view>> demands_;  // with the glob of the ids
   bool has_unknown_worker_ = false;
+  std::set<std::string> draining_;  // workers
   // The sorted names of the members that have each capability.
   std::optional<std::map<std::string, std::vector<std::string_view>>> capable_;
   std::map<Capabilities, Supply> supplies_;

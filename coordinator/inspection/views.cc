@@ -22,7 +22,8 @@ Result<Document> render_view(Context& context) {
       {"proposal_page", proposal_page}, {"tree_page", tree_page},
       {"node_page", node_page},         {"claim_waiters", claim_waiters},
       {"mailbox_sizes", mailbox_sizes}, {"why", why},
-      {"task_groups", task_groups},
+      {"task_groups", task_groups},     {"task_counts", task_counts},
+      {"task_workers", task_workers},
   };
   const auto view = kViews.find(context.query.view);
   if (view == kViews.end())

@@ -49,6 +49,8 @@ using Document = Json::Object;
 [[nodiscard]] Result<Document> task_search(Context& context);
 [[nodiscard]] Result<Document> task_list(Context& context);
 [[nodiscard]] Result<Document> task_groups(Context& context);
+[[nodiscard]] Result<Document> task_counts(Context& context);
+[[nodiscard]] Result<Document> task_workers(Context& context);
 [[nodiscard]] Result<Document> task_links(Context& context);
 [[nodiscard]] Result<Document> claim_page(Context& context);
 [[nodiscard]] Result<Document> proposal_page(Context& context);
@@ -60,6 +62,7 @@ using Document = Json::Object;
 
 // An anonymous client has no lasting id, so it goes by the label of its claim.
 [[nodiscard]] std::string holding_agent(const Claim& claim);
+[[nodiscard]] std::string worker_name(const Claimant& claimant, const ClaimantNotes& notes);
 // True if the reader may read the claim's record, and a key or task that it covers.
 [[nodiscard]] bool may_see_claim(const Context& context, std::string_view pattern);
 [[nodiscard]] std::optional<Profile> readable_profile(const Context& context, const AgentId& agent);

@@ -465,11 +465,7 @@ class WaitSurvey {
 
   void expand_workers(WaitNode& node, const QueuedTask& wanted, std::int64_t ready) {
     const auto takes = [&](const TaskDemand& demand) {
-      const auto has = [&](const std::string& need) {
-        return std::ranges::count(demand.can, need);
-      };
-      return std::ranges::all_of(wanted.needs, has) &&
-             glob_match(task_id_of(demand.pattern), wanted.id);
+      return demand.suits(wanted.id, wanted.needs);
     };
     Things idle;
     Things old;
@@ -480,7 +476,8 @@ class WaitSurvey {
         return;
       }
       // After a restart, a busy worker has not said what it can do.
-      if (!notes.demands.empty() && std::ranges::none_of(notes.demands, takes)) continue;
+      if (notes.draining || (!notes.demands.empty() && std::ranges::none_of(notes.demands, takes)))
+        continue;
       if (!notes.demands.empty() && is_too_old(claimant, wanted)) {
         old.add("agent", actor_name(claimant.agent).value());
       } else if (const auto own = tasks_of_.find(claimant);

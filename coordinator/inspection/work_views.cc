@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <initializer_list>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -76,10 +77,7 @@ bool is_readable(const Context& context, const Key& key) {
 
 std::string_view stage_of(const Context& context, const Task& task) {
   if (task.state != TaskState::kOpen) return to_text(task.state);
-  const TaskQueue::Slot& slot = context.swarm.tasks.queue().slots().at(task.id);
-  if (slot.held) return "held";
-  if (slot.waits()) return "waits";
-  return slot.not_before > context.step.now() ? "later" : "ready";
+  return context.swarm.tasks.queue().slots().at(task.id).stage(context.step.now());
 }
 
 // "paused" or "throttled" for a ready task that its group holds back, and otherwise empty.
@@ -97,7 +95,8 @@ Document with_group_state(const Context& context, const Task& task, Document ite
 
 Document group_item(const Context& context, const std::string& name) {
   const auto& groups = context.swarm.tasks.queue().groups();
-  const TaskQueue::Group without_tasks{.limits = {}, .rates = {}, .paused = true};
+  const GroupSettings settings = context.swarm.tasks.queue().settings_of(name);
+  const TaskQueue::Group without_tasks{.settings = settings, .opens_at = settings.paused_until};
   const TaskQueue::Group& group = groups.contains(name) ? groups.at(name) : without_tasks;
   const Instant now = context.step.now();
   Document item{{"group", text(name)},
@@ -105,9 +104,10 @@ Document group_item(const Context& context, const std::string& name) {
                 {"running", count(group.held)},
                 {"waiting", count(group.limits.size() - group.held)},
                 {"rates", json_texts(group.rate_texts())}};
-  if (!group.limits.empty() && group.concurrency().count < limits::kAnyConcurrency)
+  if (group.concurrency().count < limits::kAnyConcurrency)
     item["concurrency"] = count(group.concurrency().count);
-  if (!group.paused && group.opens_at > now)
+  if (settings.concurrency > 0 || !settings.rates.empty()) item["limited"] = true;
+  if (group.opens_at != Instant::never() && group.opens_at > now)
     item["next_start_at"] = json_number(context.step.wall_millis() + (group.opens_at - now).count);
   return item;
 }
@@ -308,7 +308,8 @@ Result<Document> task_links(Context& context) {
 
 Result<Document> task_groups(Context& context) {
   const TaskQueue& queue = context.swarm.tasks.queue();
-  std::set<std::string> names = queue.paused();
+  std::set<std::string> names;
+  for (const auto& [name, settings] : queue.settings()) names.insert(name);
   for (const auto& [name, group] : queue.groups()) names.insert(name);
   context.scanned += names.size();
   Json::Array items;
@@ -320,6 +321,24 @@ Result<Document> task_groups(Context& context) {
     last = name;
   }
   return page(std::move(items), "");
+}
+
+// `match` is a group, or empty for all tasks.
+Result<Document> task_counts(Context& context) {
+  constexpr std::size_t kTasksPerScannedItem = 32;
+  const TaskService& tasks = context.swarm.tasks;
+  const bool reads_all = context.reader.rights->covers(Act::kRead, task_key("*").value());
+  std::map<std::string_view, std::uint64_t> counts{
+      {"waits", 0}, {"ready", 0}, {"held", 0}, {"later", 0}, {"dead", 0}};
+  for (const auto& [id, slot] : tasks.queue().slots())
+    if ((context.query.match.empty() || slot.task.group == context.query.match) &&
+        (!slot.held || tasks.active().contains(id)) &&
+        (reads_all || is_readable(context, task_key(id))))
+      ++counts[slot.stage(context.step.now())];
+  context.scanned += tasks.queue().size() / kTasksPerScannedItem;
+  Document document;
+  for (const auto& [stage, number] : counts) document.emplace(stage, count(number));
+  return document;
 }
 
 Document claims_of_agent(Context& context, const AgentId& agent) {

@@ -116,7 +116,7 @@ Status RoundService::check_access(const Session& session, const SyncRequest& req
 
 void RoundService::start_scheduled() {
   for (const std::size_t index : scheduler_.start_due(step_.now(), step_.wall_millis())) {
-    const Schedule& schedule = step_.options().schedules[index];
+    const Schedule& schedule = scheduler_.at(index);
     SyncRequest request;
     request.request = step_.random().id<RequestId>();
     request.keys = schedule.keys;

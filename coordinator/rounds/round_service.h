@@ -27,9 +27,13 @@ class RoundService {
         swarms_(swarms),
         rounds_(step.options().policies),
         reports_(step, swarms),
-        scheduler_(step.options().schedules, step.store().schedules) {}
+        scheduler_(step.options().schedules, step.store().schedules,
+                   step.options().limits.rounds > 0 ? step.options().limits.rounds : SIZE_MAX) {}
 
-  void restore() { reports_.restore(); }
+  void restore() {
+    reports_.restore();
+    read_changed_schedules();
+  }
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);
   void on_job_done(const JobPtr& job);
@@ -42,26 +46,28 @@ class RoundService {
   // Asks a member that has just attached about the open rounds that miss it.
   void ask_returned(const Session& member);
 
-  // These run once per group: the first two before commits are published, the last one after.
+  // These run once per group: the first three before commits are published, the last one after.
   void add_scheduled_tasks();
   void conclude_finished();
+  void store_added_schedules();
   void ask_pending();
 
   void sweep();
   // Large rounds give way to recent writers.
   void note_write();
   [[nodiscard]] Instant next_wake() const {
-    if (wakes_at_once_) return step_.now();
+    if (wakes_at_once_ || (scheduler_.has_added_changes() && step_.writable())) return step_.now();
     return std::min(rounds_.next_wake(step_.now()), scheduler_.next_wake());
   }
   [[nodiscard]] const Rounds& rounds() const { return rounds_; }
-  [[nodiscard]] const Scheduler& scheduler() const { return scheduler_; }
+  [[nodiscard]] std::vector<ScheduleInfo> schedules() const;
   [[nodiscard]] std::size_t open_rounds(const SwarmId& swarm) const { return rounds_.open(swarm); }
 
  private:
   [[nodiscard]] Status check_access(const Session& session, const SyncRequest& request);
   // Ends the rounds whose callers have gone without a goodbye.
   void check_callers();
+  void read_changed_schedules();
   void start_scheduled();
   void store_schedules();
   // Queues the round, or reports why it was not admitted.

@@ -85,6 +85,17 @@ Status add_cron_item(const CronField& field, std::string_view item, Cron::Values
 
 }  // namespace
 
+std::string Cron::take_zone(std::string& expression) {
+  const std::vector<std::string> words = cron_words(expression.substr(0, kCronBytes));
+  if (words.empty() || !(words[0].starts_with("cron_tz=") || words[0].starts_with("tz=")))
+    return {};
+  const std::size_t start = expression.find('=') + 1;
+  const std::size_t end = std::min(expression.find_first_of(" \t", start), expression.size());
+  std::string zone = expression.substr(start, end - start);
+  if (!zone.empty()) expression.erase(0, expression.find_first_not_of(" \t", end));
+  return zone;
+}
+
 Result<Cron> Cron::parse(std::string_view expression, std::string_view zone) {
   for (const Status& valid :
        {check_length("cron", expression, kCronBytes), presence::check_time_zone(zone)})
@@ -95,6 +106,10 @@ Result<Cron> Cron::parse(std::string_view expression, std::string_view zone) {
   Cron cron;
   const std::array fields{&cron.minutes_, &cron.hours_, &cron.days_, &cron.months_,
                           &cron.weekdays_};
+  if (!words.empty() &&
+      (presence::check_time_zone(words.front()) || presence::check_time_zone(words.back())))
+    return failed(Code::kRejected,
+                  "cron: give the zone as `time_zone`, or begin with CRON_TZ=ZONE");
   if (words.size() != fields.size())
     return failed(Code::kRejected,
                   fmt::format("cron: expected 5 fields (minute, hour, day of month, month, day of "

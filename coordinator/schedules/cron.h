@@ -20,6 +20,8 @@ class Cron {
 
   // Fails with kRejected, also if no date can match.
   [[nodiscard]] static Result<Cron> parse(std::string_view expression, std::string_view zone);
+  // Removes a leading CRON_TZ=ZONE or TZ=ZONE, and returns the zone. Empty if there is none.
+  static std::string take_zone(std::string& expression);
   // The first due time that is later than `wall_millis`. A fixed time is also later than
   // `served_local` on the zone's clock.
   [[nodiscard]] std::int64_t next_after(std::int64_t wall_millis,

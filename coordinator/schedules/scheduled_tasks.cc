@@ -1,4 +1,4 @@
-// Adds the tasks that the scheduler finds due.
+// Connects the scheduler with the swarms: their records of schedules, and the tasks that are due.
 
 #include <string>
 #include <string_view>
@@ -12,6 +12,9 @@
 namespace waggle::coord {
 namespace {
 
+// A schedule that skips for a task this old is reported, since the task may never end.
+constexpr std::int64_t kStalledTaskMillis = 3'600'000;
+
 // Returns the outcome and its explanation.
 std::pair<std::string_view, std::string> add_due_task(const StepContext& step, SwarmMap& swarms,
                                                       const Schedule& schedule,
@@ -22,27 +25,43 @@ std::pair<std::string_view, std::string> add_due_task(const StepContext& step, S
   if (swarm == nullptr)
     return {kTaskRefused, swarms.creation_error(schedule.swarm, *Rights::all()).text};
   swarms.mark_used(schedule.swarm);
-  // The ids of one schedule have one length, which tells "a" from "a-b".
-  const std::string prefix = schedule.name + '-';
-  const auto& active = swarm->tasks.active();
-  for (auto at = active.lower_bound(prefix);
-       !schedule.overlap && at != active.end() && at->first.starts_with(prefix); ++at)
-    if (at->first.size() == id.size() && at->second.state == TaskState::kOpen &&
-        at->second.by.value() == kCoordinatorName)
-      return {kTaskSkipped, fmt::format("task '{}' is still open", at->first)};
-  if (const Capacity& capacity = swarm->ledger.capacity(); capacity.is_short())
-    return {kTaskRefused, capacity.full_text()};
-  const Outcome outcome = swarm->tasks.add_scheduled(read_task(id, schedule.task).value());
-  if (outcome.code == Code::kCommitted) return {kTaskAdded, fmt::format("task '{}'", id)};
-  if (outcome.code != Code::kConflict) return {kTaskRefused, outcome.text};
-  return {kTaskSkipped, fmt::format("task '{}' already exists", id)};
+  return swarm->schedules.add_task(schedule, id);
 }
 
 }  // namespace
 
+void RoundService::read_changed_schedules() {
+  static const ScheduleRecords kNone;
+  for (const SwarmId& id : std::exchange(step_.changed_schedules(), {})) {
+    const Swarm* swarm = swarms_.peek(id);
+    scheduler_.apply(id, swarm != nullptr ? swarm->schedules.records() : kNone, step_.now(),
+                     step_.wall_millis());
+  }
+}
+
+void RoundService::store_added_schedules() {
+  if (!step_.writable()) return;
+  for (const StoredSchedule& progress :
+       scheduler_.take_added_changes(step_.now(), step_.wall_millis()))
+    if (Swarm* swarm = swarms_.find(progress.swarm)) swarm->schedules.store_progress(progress);
+}
+
+std::vector<ScheduleInfo> RoundService::schedules() const {
+  std::vector<ScheduleInfo> all = scheduler_.status(step_.now(), step_.wall_millis());
+  for (ScheduleInfo& info : all) {
+    const Swarm* swarm = swarms_.peek(info.schedule.swarm);
+    if (swarm == nullptr || info.paused || info.last_outcome != kTaskSkipped) continue;
+    const Task* open = swarm->schedules.open_task(info.schedule.name);
+    info.stalled =
+        open != nullptr && step_.wall_millis() - open->added_wall_millis >= kStalledTaskMillis;
+  }
+  return all;
+}
+
 void RoundService::add_scheduled_tasks() {
+  read_changed_schedules();
   for (const Scheduler::DueTask& due : scheduler_.due_tasks(step_.now(), step_.wall_millis())) {
-    const Schedule& schedule = step_.options().schedules[due.index];
+    const Schedule& schedule = scheduler_.at(due.index);
     auto [outcome, text] = add_due_task(step_, swarms_, schedule, due.id);
     if (schedule.overlap && due.follows_gap && outcome != kTaskRefused)
       step_.deliver(Alarm{

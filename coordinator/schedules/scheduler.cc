@@ -1,6 +1,7 @@
 #include "coordinator/schedules/scheduler.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,22 +9,20 @@
 #include "base/excerpt.h"
 #include "base/limits.h"
 #include "base/text.h"
+#include "coordinator/schedules/schedule_document.h"
 #include "features/presence/time_zone.h"
-#include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 
 namespace waggle {
 namespace {
 
-constexpr std::int64_t kShortestIntervalMillis = 10;
 // A faster schedule does not sync the store for every run, unless the outcome changes.
 constexpr std::int64_t kStoreIntervalMillis = 1'000;
 constexpr std::int64_t kShortestSleepMillis = 1'000;
 constexpr std::int64_t kHarmlessSetbackMillis = 60'000;
 constexpr std::size_t kStoredTextBytes = 512;
 constexpr Millis kRefusedTaskDelay{1'000};
-// Leaves room in a task's id for "-20300131T090000.000Z".
-constexpr std::size_t kTaskScheduleNameBytes = limits::kIdBytes - 21;
+constexpr std::int64_t kClockNoiseMillis = 2;
 
 // Explains a run by its first problem or remark.
 std::string first_problem(const SyncReport& report) {
@@ -55,83 +54,102 @@ std::string scheduled_task_id(const std::string& name, std::int64_t wall_millis)
                      at.hour, at.minute, at.millis / 1'000, at.millis % 1'000);
 }
 
-Status check_rhythm(const Schedule& schedule) {
-  if (schedule.cron.empty() == (schedule.every_millis == 0))
-    return failed(Code::kRejected, "`every` or `cron` is required, but not both");
-  if (!schedule.cron.empty()) return to_status(Cron::parse(schedule.cron, schedule.time_zone));
-  if (schedule.time_zone != "UTC") return failed(Code::kRejected, "`time_zone` needs `cron`");
-  if (schedule.every_millis >= kShortestIntervalMillis) return {};
-  return failed(Code::kRejected,
-                fmt::format("`every` needs a duration of at least {}ms", kShortestIntervalMillis));
-}
-
-Status check_scheduled_task(const Schedule& schedule) {
-  if (schedule.task.empty())
-    return schedule.overlap ? failed(Code::kRejected, "`overlap` needs `task`") : Status();
-  if (schedule.keys != std::vector{Key("*")} || schedule.min_offers > 0 ||
-      schedule.priority != Priority::kNormal)
-    return failed(Code::kRejected,
-                  "`keys`, `priority` and `min_offers` apply only to rounds; "
-                  "a task's options go inside `task`");
-  if (schedule.name.size() > kTaskScheduleNameBytes || !check_task_id(schedule.name))
-    return failed(Code::kRejected, fmt::format("`name` begins the ids of its tasks, so use at most "
-                                               "{} letters, digits, '.', '_', ':' and '-'",
-                                               kTaskScheduleNameBytes));
-  const Result<Task> task = read_task(schedule.name, schedule.task);
-  if (!task) return std::unexpected(task.error());
-  if (!task->after.empty() || task->not_before_wall_millis > 0)
-    return failed(Code::kRejected, "a recurring task cannot have `after` or `not_before`");
-  return check_length("task", schedule.task, limits::kTaskBytes);
-}
-
 }  // namespace
 
-Status add_schedule(Schedule schedule, std::vector<Schedule>& schedules) {
-  const auto invalid = [&](std::string_view problem) {
-    return failed(Code::kRejected, fmt::format("schedule '{}': {}", schedule.name, problem));
-  };
-  if (schedule.name.empty() || schedule.name.size() > limits::kIdBytes || !is_utf8(schedule.name))
-    return failed(Code::kRejected,
-                  fmt::format("a schedule needs a `name` of 1 to {} bytes", limits::kIdBytes));
-  if (std::ranges::count(schedules, schedule.name, &Schedule::name) > 0)
-    return invalid("another schedule has the same name");
-  if (schedules.size() == limits::kSchedules)
-    return invalid(fmt::format("at most {} schedules are allowed", limits::kSchedules));
-  if (const Status valid = check_swarm_id(schedule.swarm.value()); !valid)
-    return invalid(valid.error().text);
-  if (schedule.keys.empty() || schedule.keys.size() > limits::kScheduleKeys)
-    return invalid(fmt::format("`keys` needs 1 to {} keys or globs", limits::kScheduleKeys));
-  for (const Key& key : schedule.keys)
-    if (const Status valid = check_key(key.value()); !valid) return invalid(valid.error().text);
-  for (const Status& valid : {check_rhythm(schedule), check_scheduled_task(schedule)})
-    if (!valid) return invalid(valid.error().text);
-  if (schedule.min_offers > limits::kSessions)
-    return invalid(fmt::format("`min_offers` can be at most {}", limits::kSessions));
-  if (!schedule.task.empty()) schedule.keys.clear();
-  schedules.push_back(std::move(schedule));
-  return {};
+// As long as the id of a due time.
+std::string requested_task_id(const std::string& name, Revision request) {
+  return fmt::format("{}-run{:017}", name, request.value());
 }
 
 Scheduler::Scheduler(const std::vector<Schedule>& schedules,
-                     const std::vector<StoredSchedule>& stored) {
+                     const std::vector<StoredSchedule>& stored, std::size_t rounds_at_once)
+    : rounds_at_once_(rounds_at_once) {
   for (const Schedule& schedule : schedules) {
-    Timer& timer = timers_.emplace_back(Timer{{schedule}});
-    if (!schedule.cron.empty()) {
-      timer.cron = Cron::parse(schedule.cron, schedule.time_zone).value();
-      timer.info.time_zone_version = presence::time_zone_version(schedule.time_zone);
-    }
-    if (const std::string task = std::exchange(timer.info.schedule.task, {}); !task.empty())
-      timer.info.task_title = read_task(schedule.name, task).value().title;
     const auto found = std::ranges::find(stored, schedule.name, &StoredSchedule::name);
-    if (found == stored.end() || found->swarm != schedule.swarm) continue;
-    timer.rhythm_changed = found->rhythm != rhythm_of(timer.info);
-    timer.period_start = found->period_start_wall_millis;
-    if (!timer.rhythm_changed) timer.served_local = found->served_local_millis;
-    timer.info.runs = found->runs;
-    timer.info.last_wall_millis = found->last_wall_millis;
-    timer.info.last_outcome = found->last_outcome;
-    timer.info.last_text = found->last_text;
+    add_timer(std::make_shared<const Schedule>(schedule),
+              found != stored.end() && found->swarm == schedule.swarm ? &*found : nullptr);
   }
+}
+
+Scheduler::Timer& Scheduler::add_timer(std::shared_ptr<const Schedule> schedule,
+                                       const StoredSchedule* stored) {
+  Timer& timer = timers_[next_index_++] = Timer{{*schedule}, schedule};
+  if (!schedule->cron.empty()) {
+    timer.cron = Cron::parse(schedule->cron, schedule->time_zone).value();
+    timer.info.time_zone_version = presence::time_zone_version(schedule->time_zone);
+  }
+  if (const std::string task = std::exchange(timer.info.schedule.task, {}); !task.empty())
+    timer.info.task_title = read_task(schedule->name, task).value().title;
+  if (stored == nullptr) return timer;
+  timer.rhythm_changed = stored->rhythm != rhythm_of(timer.info);
+  timer.period_start = stored->period_start_wall_millis;
+  if (!timer.rhythm_changed) timer.served_local = stored->served_local_millis;
+  timer.served_request = stored->served_request;
+  timer.info.runs = stored->runs;
+  timer.info.last_wall_millis = stored->last_wall_millis;
+  timer.info.last_outcome = stored->last_outcome;
+  timer.info.last_text = stored->last_text;
+  return timer;
+}
+
+void Scheduler::apply(const SwarmId& swarm, const ScheduleRecords& records, Instant now,
+                      std::int64_t wall_millis) {
+  const ScheduleRecord none;
+  std::set<std::string_view> known;
+  std::erase_if(timers_, [&](const auto& entry) {
+    const Schedule& schedule = *entry.second.schedule;
+    if (schedule.swarm != swarm) return false;
+    const auto record = records.find(schedule.name);
+    const bool stays = !entry.second.info.added ||
+                       (record != records.end() && record->second.schedule.get() == &schedule);
+    if (stays) known.insert(schedule.name);
+    return !stays;
+  });
+  for (const auto& [name, record] : records)
+    if (record.schedule && !known.contains(name)) {
+      add_timer(record.schedule, record.progress ? &*record.progress : nullptr).info.added = true;
+      if (!record.progress) note_change(next_index_ - 1);
+    }
+  wake_.reset();
+  follow_clocks(now, wall_millis);
+  for (auto& [index, timer] : timers_) {
+    if (timer.schedule->swarm != swarm) continue;
+    const auto found = records.find(timer.schedule->name);
+    const ScheduleRecord& record = found != records.end() ? found->second : none;
+    if (std::exchange(timer.info.paused, record.paused) && !record.paused) {
+      timer.skip_missed(now, wall_millis);
+      note_change(index);
+    }
+    timer.request = record.request;
+    // The request itself has added its task.
+    if (!timer.is_requested() || !timer.info.adds_tasks()) continue;
+    note_change(index);
+    timer.served_request = timer.request;
+    timer.note_run(kTaskAdded,
+                   fmt::format("task '{}'", requested_task_id(timer.schedule->name, timer.request)),
+                   wall_millis);
+  }
+  wake_.reset();
+}
+
+void Scheduler::Timer::skip_missed(Instant now, std::int64_t wall_millis) {
+  if (info.running && !serving) return;  // finish() skips them
+  if (!on_wall_clock()) {
+    due = next_after(now);
+    return;
+  }
+  follow_wall_clock(now, wall_millis);
+  if (!backlog.empty()) mark_served(std::exchange(backlog, {}).back());
+  follow_wall_clock(now, wall_millis);
+}
+
+void Scheduler::Timer::note_run(std::string_view outcome, std::string text,
+                                std::int64_t wall_millis) {
+  if (!info.adds_tasks() || info.last_outcome != kTaskRefused)
+    ++info.runs;  // otherwise it is that run's retry
+  info.last_wall_millis = wall_millis;
+  info.last_outcome = outcome;
+  info.last_text = std::move(text);
 }
 
 std::int64_t Scheduler::Timer::wall_time_after(std::int64_t wall_millis) const {
@@ -152,7 +170,7 @@ void Scheduler::Timer::fill_backlog(std::int64_t wall_millis) {
   const std::int64_t earliest = upcoming - 1;
   std::vector<std::int64_t> found;
   for (std::int64_t from = wall_millis; from > earliest && found.size() < most;) {
-    from = std::max(from - (wall_millis - from) - kShortestIntervalMillis, earliest);
+    from = std::max(from - (wall_millis - from) - kShortestScheduleMillis, earliest);
     found.clear();
     for (upcoming = wall_time_after(from); upcoming <= wall_millis;
          upcoming = wall_time_after(upcoming))
@@ -190,122 +208,165 @@ Instant Scheduler::Timer::next_after(Instant now) const {
 }
 
 Instant Scheduler::Timer::next_start() const {
-  return due && !info.running ? *due : Instant::never();
+  if (info.running) return Instant::never();
+  if (is_requested()) return Instant{0};
+  return due && !info.paused ? *due : Instant::never();
 }
 
-std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_millis) {
-  // The monotonic clock stands still while the machine sleeps. That time counts, as downtime does.
+void Scheduler::follow_clocks(Instant now, std::int64_t wall_millis) {
   const std::int64_t offset = wall_millis - now.millis;
-  const std::int64_t slept = offset - std::exchange(wall_offset_millis_, offset).value_or(offset);
-  std::vector<std::size_t> started;
-  for (std::size_t index = 0; index < timers_.size(); ++index) {
-    Timer& timer = timers_[index];
+  // The monotonic clock stands still while the machine sleeps. That time counts, as downtime does.
+  const std::int64_t slept = offset - wall_offset_millis_.value_or(offset);
+  if (wake_ && now < *wake_ && std::abs(slept) <= kClockNoiseMillis) return;
+  wall_offset_millis_ = offset;
+  for (auto& [index, timer] : timers_) {
     if (timer.on_wall_clock())
       timer.follow_wall_clock(now, wall_millis);
     else if (!timer.due)
       timer.begin(now, wall_millis);
     else if (slept >= kShortestSleepMillis)
       timer.due = *timer.due + Millis{-slept};
-    if (timer.info.adds_tasks() || now < timer.next_start()) continue;
-    timer.info.running = true;
-    started.push_back(index);
   }
+  wake_.reset();
+  wake_ = next_wake();
+}
+
+bool Scheduler::has_room(const Timer& timer) const {
+  const auto running = running_.find(timer.schedule->swarm);
+  return timer.info.adds_tasks() || running == running_.end() ||
+         running->second.size() < rounds_at_once_;
+}
+
+std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_millis) {
+  follow_clocks(now, wall_millis);
+  std::vector<std::size_t> started;
+  if (now < *wake_) return started;
+  for (const auto& [index, timer] : timers_)
+    if (!timer.info.adds_tasks() && timer.next_start() <= now) started.push_back(index);
+  // Those that have waited longest for room go first.
+  std::ranges::stable_sort(started, {},
+                           [this](std::size_t index) { return timers_.at(index).next_start(); });
+  std::erase_if(started, [this](std::size_t index) {
+    Timer& timer = timers_.at(index);
+    if (!has_room(timer)) return true;
+    running_[timer.schedule->swarm].insert(index);
+    timer.info.running = true;
+    timer.serving = timer.is_requested() ? timer.request : Revision();
+    return false;
+  });
+  wake_.reset();
   return started;
 }
 
 void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
                        std::int64_t wall_millis) {
-  Timer& timer = timers_[index];
+  for (auto& [swarm, running] : running_) running.erase(index);
+  wake_.reset();
+  if (!timers_.contains(index)) return;  // it was removed meanwhile
+  Timer& timer = timers_.at(index);
   const std::string_view outcome =
       report.code == Code::kCommitted ? to_text(report.outcome) : to_text(report.code);
-  changed_ = changed_ || timer.cron || outcome != timer.info.last_outcome ||
-             timer.info.schedule.every_millis >= kStoreIntervalMillis ||
-             now - stored_at_ >= Millis{kStoreIntervalMillis};
-  if (timer.cron) {
-    timer.fill_backlog(wall_millis);
-    timer.mark_served(std::exchange(timer.backlog, {}).back());
-    timer.follow_wall_clock(now, wall_millis);
-  } else {
-    timer.due = timer.next_after(now);
-  }
+  if (timer.cron || timer.serving || outcome != timer.info.last_outcome ||
+      timer.info.schedule.every_millis >= kStoreIntervalMillis ||
+      now - timer.stored_at >= Millis{kStoreIntervalMillis})
+    note_change(index);
   timer.info.running = false;
-  ++timer.info.runs;
-  timer.info.last_wall_millis = wall_millis;
-  timer.info.last_outcome = outcome;
-  timer.info.last_text = first_problem(report);
+  if (timer.serving)
+    timer.served_request = timer.serving;
+  else
+    timer.skip_missed(now, wall_millis);
+  timer.note_run(outcome, first_problem(report), wall_millis);
 }
 
 std::vector<Scheduler::DueTask> Scheduler::due_tasks(Instant now, std::int64_t wall_millis) {
+  follow_clocks(now, wall_millis);
   std::vector<DueTask> tasks;
-  for (std::size_t index = 0; index < timers_.size(); ++index) {
-    Timer& timer = timers_[index];
-    if (!timer.info.adds_tasks()) continue;
-    timer.follow_wall_clock(now, wall_millis);
-    if (now < timer.next_start()) continue;
-    tasks.push_back({index, scheduled_task_id(timer.info.schedule.name, timer.backlog.front()),
-                     timer.backlog.front() != timer.wall_time_after(*timer.period_start)});
-  }
+  if (now < *wake_) return tasks;
+  for (const auto& [index, timer] : timers_)
+    if (timer.info.adds_tasks() && timer.next_start() <= now)
+      tasks.push_back({index, scheduled_task_id(timer.info.schedule.name, timer.backlog.front()),
+                       timer.backlog.front() != timer.wall_time_after(*timer.period_start)});
   return tasks;
 }
 
 void Scheduler::finish_task(std::size_t index, std::string_view outcome, std::string text,
                             Instant now, std::int64_t wall_millis) {
-  Timer& timer = timers_[index];
+  Timer& timer = timers_.at(index);
   const bool refused = outcome == kTaskRefused;
-  const bool retried = timer.info.last_outcome == kTaskRefused;
-  changed_ = changed_ || !refused || !retried;
-  if (!retried) ++timer.info.runs;
-  timer.info.last_wall_millis = wall_millis;
-  timer.info.last_outcome = outcome;
-  timer.info.last_text = std::move(text);
+  if (!refused || timer.info.last_outcome != kTaskRefused) note_change(index);
+  timer.note_run(outcome, std::move(text), wall_millis);
   timer.due = refused ? now + kRefusedTaskDelay : now;
+  wake_.reset();
   if (refused) return;
   timer.mark_served(timer.backlog.front());
   timer.backlog.pop_front();
 }
 
 void Scheduler::forget_texts() {
-  for (Timer& timer : timers_) {
-    changed_ = true;
-    timer.info.last_text.clear();
-  }
+  configured_changed_ = true;
+  for (auto& [index, timer] : timers_) timer.info.last_text.clear();
+}
+
+StoredSchedule Scheduler::Timer::store(Instant now, std::int64_t wall_millis) {
+  stored_at = now;
+  const std::int64_t due_wall_millis = wall_millis + (due.value_or(now) - now).count;
+  // A purge erases only the texts in the store's own row.
+  const bool keeps_text = !info.added || info.adds_tasks();
+  return {info.schedule.name,
+          info.schedule.swarm,
+          on_wall_clock() ? *period_start : due_wall_millis - info.schedule.every_millis,
+          info.runs,
+          info.last_wall_millis,
+          info.last_outcome,
+          to_utf8(beginning_of(info.last_text, keeps_text ? kStoredTextBytes : 0)),
+          rhythm_of(info),
+          served_local,
+          served_request};
 }
 
 std::optional<std::vector<StoredSchedule>> Scheduler::take_changes(Instant now,
                                                                    std::int64_t wall_millis) {
-  if (!std::exchange(changed_, false)) return std::nullopt;
-  stored_at_ = now;
+  if (!std::exchange(configured_changed_, false)) return std::nullopt;
   std::vector<StoredSchedule> stored;
-  stored.reserve(timers_.size());
-  for (const Timer& timer : timers_) {
-    const ScheduleInfo& info = timer.info;
-    const std::int64_t due_wall_millis = wall_millis + (timer.due.value_or(now) - now).count;
-    stored.push_back(
-        {info.schedule.name, info.schedule.swarm,
-         timer.on_wall_clock() ? *timer.period_start : due_wall_millis - info.schedule.every_millis,
-         info.runs, info.last_wall_millis, info.last_outcome,
-         to_utf8(beginning_of(info.last_text, kStoredTextBytes)), rhythm_of(info),
-         timer.served_local});
-  }
+  for (auto& [index, timer] : timers_)
+    if (!timer.info.added) stored.push_back(timer.store(now, wall_millis));
   return stored;
 }
 
+std::vector<StoredSchedule> Scheduler::take_added_changes(Instant now, std::int64_t wall_millis) {
+  std::vector<StoredSchedule> stored;
+  for (const std::size_t index : std::exchange(added_changed_, {}))
+    if (const auto timer = timers_.find(index); timer != timers_.end())
+      stored.push_back(timer->second.store(now, wall_millis));
+  return stored;
+}
+
+void Scheduler::note_change(std::size_t index) {
+  if (timers_.at(index).info.added)
+    added_changed_.insert(index);
+  else
+    configured_changed_ = true;
+}
+
 Instant Scheduler::next_wake() const {
+  if (wake_) return *wake_;
   Instant next = Instant::never();
-  for (const Timer& timer : timers_) next = std::min(next, timer.next_start());
+  for (const auto& [index, timer] : timers_)
+    if (has_room(timer)) next = std::min(next, timer.next_start());
   return next;
 }
 
 std::vector<ScheduleInfo> Scheduler::status(Instant now, std::int64_t wall_millis) const {
   std::vector<ScheduleInfo> all;
-  for (Timer timer : timers_) {
+  for (auto [index, timer] : timers_) {
     if (timer.on_wall_clock()) timer.follow_wall_clock(now, wall_millis);
     if (!timer.due) timer.begin(now, wall_millis);
+    if (timer.info.paused) timer.skip_missed(now, wall_millis);
     if (timer.on_wall_clock() && *timer.period_start - wall_millis > kHarmlessSetbackMillis) {
       timer.info.last_outcome = kScheduleSuspended;
       timer.info.last_text = "the clock was set back; to run earlier, rename the schedule";
     }
-    Instant next = std::max(timer.next_start(), now);
+    Instant next = std::max(*timer.due, now);
     if (timer.info.running)
       next = timer.cron ? now + Millis{timer.upcoming - wall_millis} : timer.next_after(now);
     all.emplace_back(std::move(timer.info)).next_wall_millis = wall_millis + (next - now).count;

@@ -21,6 +21,10 @@ class DeferredRows {
   [[nodiscard]] std::vector<AuxRow> restore(AuxTable table);
   void put(AuxTable table, std::string key, std::string value);
   void erase(AuxTable table, std::string key);
+  // For a row that only says something by being there.
+  void mark(AuxTable table, std::string key, bool present) {
+    present ? put(table, std::move(key), "1") : erase(table, std::move(key));
+  }
   // The current group stores the rows even if it has no others, unless the disk is full.
   void hasten() { is_due_ = is_due_ || step_.writable(); }
   // The same, also on a full disk, where it uses the reserve for deletions.

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -71,9 +72,10 @@ class StepContext {
   [[nodiscard]] bool may_delete() const { return space_.writable || space_.may_delete; }
   void set_space(const SpaceChanged& space) { space_ = space; }
 
-  // See CoordinatorOptions::older_node.
-  [[nodiscard]] const std::string& older_node() const { return older_node_; }
-  void set_older_node(const std::string& name) { older_node_ = name; }
+  [[nodiscard]] const OlderNodes& older_nodes() const { return older_nodes_; }
+  void set_older_nodes(const OlderNodes& nodes) { older_nodes_ = nodes; }
+  // The swarms whose records of schedules the scheduler has yet to read.
+  [[nodiscard]] std::set<SwarmId>& changed_schedules() { return changed_schedules_; }
 
   // Memory is measured once a second. In between, the room shrinks by an estimate.
   [[nodiscard]] bool memory_is_short() const { return memory_room_ < 0; }
@@ -158,7 +160,8 @@ class StepContext {
   bool schedules_dirty_ = false;
   HlcClock hlc_;
   SpaceChanged space_;
-  std::string older_node_ = options_.older_node;
+  OlderNodes older_nodes_ = options_.older_nodes;
+  std::set<SwarmId> changed_schedules_;
   std::int64_t memory_room_ = INT64_MAX;
   std::uint64_t history_room_ = UINT64_MAX;
   std::uint64_t disk_room_ = UINT64_MAX;

@@ -1,5 +1,5 @@
-// Keeps the pauses and the recent starts of groups. A pause is a record. Starts are auxiliary rows,
-// which share the sync of their grant and are not sent to replicas.
+// Keeps the settings and the recent starts of groups. Settings are a record. Starts are auxiliary
+// rows, which share the sync of their grant and are not sent to replicas.
 
 #include <cstddef>
 #include <cstdint>
@@ -24,43 +24,99 @@ std::string starts_row_key(const StartWindows::key_type& window) {
 
 }  // namespace
 
-Outcome TaskService::pause_or_resume(const Session& session, const Key& key,
-                                     std::string_view report, const Author& author) {
+Outcome TaskService::write_group(const Session& session, const Key& key, std::string_view written,
+                                 const Author& author) {
   const std::string group = key.value().substr(kTaskGroupKeys.size());
-  const std::string text = canonical_json(key.value(), report).value_or("");
-  const bool pause = text == kPauseReport;
-  if (!check_task_group(group) || (!pause && text != kResumeReport))
-    return ledger_.refusal(
-        key, Code::kRejected, Reason::kInvalid,
-        fmt::format("expected the key of a group, and {} or {}", kPauseReport, kResumeReport));
+  end_pauses();
+  const GroupSettings before = queue_.settings_of(group);
+  Result<GroupSettings> settings = change_group(before, written, step_.now());
+  if (const Status named = check_task_group(group); !named)
+    settings = std::unexpected(named.error());
+  if (!settings)
+    return ledger_.refusal(key, Code::kRejected, Reason::kInvalid, settings.error().text);
   // The name may be misspelt.
+  const bool resumes = canonical_json(key.value(), written) == kResumeReport;
   const auto with_remark = [&](Outcome outcome) {
-    if (!pause && !outcome.changed)
+    if (resumes && !outcome.changed)
       outcome.text = fmt::format("group '{}' was not paused", printable(group));
-    if (pause && !queue_.groups().contains(group) &&
-        session.rights->allows(Act::kRead, key.value()))
+    if (!resumes && *settings != GroupSettings() && !queue_.groups().contains(group) &&
+        session.rights->allows(Act::kRead, key.value())) {
+      const bool paused = settings->is_paused(step_.now());
       outcome.text = fmt::format(
-          "group '{}' is paused, but has no open task; if the name is wrong, "
-          "undo this with `waggle task resume`",
-          printable(group));
+          "group '{}' is {}, but has no open task; if the name is wrong, undo this with `waggle "
+          "task {}`",
+          printable(group), paused ? "paused" : "limited", paused ? "resume" : "limit --clear");
+    }
     return outcome;
   };
-  if (pause == queue_.paused().contains(group)) return with_remark(ledger_.unchanged());
-  if (auto refusal = check_new_format(key)) return *std::move(refusal);
-  if (pause && queue_.paused().size() >= limits::kTaskGroups)
-    return ledger_.refusal(
-        key, Code::kRejected, Reason::kTooMany,
-        fmt::format("{} groups are paused, which is the limit", limits::kTaskGroups));
-  const Json record = Json::object(
-      {{"at", step_.wall_millis()}, {"by", actor_of(session).value()}, {"state", "paused"}});
-  std::optional<Register> value;
-  if (pause) value = {ContentType::kJson, record.canonical()};
-  ledger_.commit({{key, ledger_.system_record(std::move(value), {})}}, author);
-  queue_.set_paused(group, pause);
-  store_format_mark();
+  if (*settings == before) return with_remark(ledger_.unchanged());
+  if (auto refusal = check_settings(group, *settings)) return *std::move(refusal);
+  ledger_.commit({set_group(group, *settings, actor_of(session))}, author);
   Outcome outcome = with_remark(ledger_.committed());
   serve_waiters();
   return outcome;
+}
+
+std::optional<Outcome> TaskService::check_settings(const std::string& group,
+                                                   const GroupSettings& settings) const {
+  const Key key = task_group_key(group);
+  if (settings == GroupSettings()) return std::nullopt;
+  if (queue_.settings().size() >= limits::kTaskGroups && !queue_.settings().contains(group))
+    return ledger_.refusal(
+        key, Code::kRejected, Reason::kTooMany,
+        fmt::format("{} groups are paused or limited, which is the limit", limits::kTaskGroups));
+  if (settings.is_plain_pause() || settings_in_new_format_ > 0) return check_new_format(key);
+  return refuse_beside(step_.older_nodes().for_settings, ledger_, key,
+                       "a group's limits or a pause that ends");
+}
+
+Change TaskService::set_group(const std::string& group, const GroupSettings& settings,
+                              const AgentId& by) {
+  apply_settings(group, settings);
+  std::optional<Register> value;
+  if (settings != GroupSettings())
+    value = {ContentType::kJson, to_json(settings, by, step_.now(), step_.wall_millis())};
+  return {task_group_key(group), ledger_.system_record(std::move(value), {})};
+}
+
+void TaskService::apply_settings(const std::string& group, const GroupSettings& settings) {
+  const auto is_new = [](const GroupSettings& one) {
+    return one != GroupSettings() && !one.is_plain_pause();
+  };
+  const GroupSettings before = queue_.settings_of(group);
+  if (is_new(before)) --settings_in_new_format_;
+  if (is_new(settings)) ++settings_in_new_format_;
+  pause_ends_.erase({before.paused_until, group});
+  if (settings.paused_until > Instant{0}) pause_ends_.emplace(settings.paused_until, group);
+  queue_.set_settings(group, settings);
+  store_format_mark();
+}
+
+// The queue opens a group by itself. This only keeps the records from listing pauses that are over.
+void TaskService::end_pauses() {
+  std::vector<std::string> over;
+  for (auto at = pause_ends_.begin(); at != pause_ends_.end() && at->first <= step_.now(); ++at)
+    over.push_back(at->second);
+  ledger_.commit_in_chunks(over, [this](const std::string& group) {
+    const GroupSettings before = queue_.settings_of(group);
+    return std::optional(
+        set_group(group, {before.rates, before.concurrency}, AgentId(kCoordinatorName)));
+  });
+}
+
+// A task waits alone if it has no group, or if its group's settings cannot be stored.
+bool TaskService::throttle_group(const std::string& group, std::int64_t millis, const AgentId& by,
+                                 std::vector<Change>& changes) {
+  if (group.empty()) return false;
+  GroupSettings settings = queue_.settings_of(group);
+  const Instant until = step_.now() + Millis{std::min(millis, limits::kThrottleMillisMax)};
+  if (until > settings.paused_until) {
+    settings.paused_until = until;
+    settings.throttled = true;
+    if (check_settings(group, settings)) return false;
+    changes.push_back(set_group(group, settings, by));
+  }
+  return millis <= limits::kThrottleMillisMax;
 }
 
 void TaskService::explain_old_worker(const WaitingClaim& wanted, ClaimResult& answer) {
@@ -81,19 +137,24 @@ void TaskService::explain_held_back(const WaitingClaim& wanted, ClaimResult& ans
     return;
   const TaskQueue::Group& group = queue_.groups().at(task->group);
   answer.held_back = true;
-  answer.text = fmt::format(
-      "tasks are held back: the group '{}' {}", printable(task->group),
-      group.paused
-          ? "is paused; see `waggle task resume`"
-          : fmt::format(
-                "is limited to {}; the next task can start in {} s, for a worker that waits",
-                fmt::join(group.rate_texts(), " and "),
-                ((group.opens_at - step_.now()).count + 999) / 1'000));
+  std::string reason = "is paused; see `waggle task resume`";
+  if (group.opens_at != Instant::never()) {
+    reason = group.reached > 0
+                 ? fmt::format("is limited to {}", fmt::join(group.rate_texts(), " and "))
+                 : fmt::format("is {}", group.state(step_.now()));
+    reason += fmt::format("; the next task can start in {} s, for a worker that waits",
+                          ((group.opens_at - step_.now()).count + 999) / 1'000);
+  }
+  answer.text =
+      fmt::format("tasks are held back: the group '{}' {}", printable(task->group), reason);
 }
 
 void TaskService::count_start(const std::string& group) {
   if (group.empty()) return;
-  for (const auto& [millis, stated] : queue_.groups().at(group).rates) {
+  // The stated rates apply again when the settings are cleared, so they go on counting.
+  auto rates = queue_.groups().at(group).rates_in_force();
+  for (const auto& [millis, stated] : queue_.groups().at(group).rates) rates.try_emplace(millis);
+  for (const auto& [millis, limit] : rates) {
     auto& window = *queue_.starts().try_emplace({group, millis}).first;
     window.second.add(step_.now(), Millis{millis});
     store_starts(window);
@@ -120,25 +181,31 @@ void TaskService::restore_groups() {
     const auto starts = RecentStarts::decode(row.value, step_.now(), step_.wall_millis());
     if (millis && starts) queue_.starts()[{row.key.substr(slash + 1), *millis}] = *starts;
   }
+  (void)rows_.restore(AuxTable::kTaskFormat);  // so that its rows can be erased
   for (const Key& key : ledger_.state().keys_after(kTaskGroupKeys, {}, SIZE_MAX))
-    if (register_in(ledger_.find(key).get()) != nullptr)
-      queue_.set_paused(key.value().substr(kTaskGroupKeys.size()), true);
-  (void)rows_.restore(AuxTable::kTaskFormat);  // so that it can be erased
+    if (const Register* record = register_in(ledger_.find(key).get()))
+      if (const auto settings = recover_group(record->bytes, step_.now(), step_.wall_millis()))
+        apply_settings(key.value().substr(kTaskGroupKeys.size()), *settings);
+}
+
+std::optional<Outcome> refuse_beside(const std::string& older_node, const Ledger& ledger,
+                                     const Key& key, std::string_view feature) {
+  if (older_node.empty()) return std::nullopt;
+  return ledger.refusal(
+      key, Code::kRejected, Reason::kInvalid,
+      fmt::format("node '{}' is too old to follow a shard with {}; upgrade or drain it first",
+                  older_node, feature));
 }
 
 std::optional<Outcome> TaskService::check_new_format(const Key& key) const {
-  if (uses_new_format() || step_.older_node().empty()) return std::nullopt;
-  return ledger_.refusal(key, Code::kRejected, Reason::kInvalid,
-                         fmt::format("node '{}' is too old to follow a shard with a rate, a paused "
-                                     "group or ':' in a task id; upgrade or drain it first",
-                                     step_.older_node()));
+  if (uses_new_format()) return std::nullopt;
+  return refuse_beside(step_.older_nodes().for_task_groups, ledger_, key,
+                       "a rate, a paused group or ':' in a task id");
 }
 
 void TaskService::store_format_mark() {
-  if (uses_new_format())
-    rows_.put(AuxTable::kTaskFormat, {}, "1");
-  else
-    rows_.erase(AuxTable::kTaskFormat, {});
+  rows_.mark(AuxTable::kTaskFormat, {}, uses_new_format());
+  rows_.mark(AuxTable::kTaskFormat, "groups", settings_in_new_format_ > 0);
 }
 
 }  // namespace waggle::coord

@@ -31,6 +31,7 @@ constexpr std::int64_t kAwaitRoomMillisMax = 3'600'000;
 constexpr Millis kRetryWithRoomDelay{60'000};
 // After this time a failure counts, so that a task that can never succeed ends.
 constexpr std::int64_t kUncountedFailuresMillis = 86'400'000;
+constexpr std::int64_t kThrottleMillis = 1'000;  // at least, if the worker names no time
 // A smaller difference between the clocks is noise.
 constexpr std::int64_t kClockStepMillis = 500;
 
@@ -187,14 +188,21 @@ std::int64_t TaskService::await_room(const std::string& id) {
 
 void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
                                std::vector<Change>& changes, std::int64_t min_delay_millis) {
-  const std::int64_t room_millis = report.retry && task.retries > 0 ? await_room(task.id) : 0;
-  if (room_millis == 0) {
+  const std::int64_t room_millis =
+      report.retry && !report.throttled && task.retries > 0 ? await_room(task.id) : 0;
+  if (report.throttled) {
+    const std::int64_t millis =
+        std::max(report.retry_after_millis.value_or(std::max(backoff_of(task), kThrottleMillis)),
+                 limits::kThrottleMillisMin);
+    // It keeps its place in the queue, and starts when its group does.
+    report.retry_after_millis = throttle_group(task.group, millis, by, changes) ? 0 : millis;
+  } else if (room_millis == 0) {
     ++task.attempts;
     without_room_since_.erase(task.id);
   }
   if (!task.failures.empty()) task.failures.back().output.clear();
   task.failures.push_back(
-      {by, step_.wall_millis(), std::move(report.why), std::move(report.output)});
+      {by, step_.wall_millis(), std::move(report.why), std::move(report.output), report.throttled});
   if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());
@@ -213,7 +221,7 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
         std::max(report.retry_after_millis.value_or(backoff_of(task)), min_delay_millis);
     task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
     queue_.give_back(task.id, ready_at(step_.now(), std::max(backoff, room_millis)));
-    step_.count("tasks_failed");
+    step_.count(report.throttled ? "tasks_throttled" : "tasks_failed");
   }
   changes.push_back(task_change(task));
 }
@@ -227,7 +235,7 @@ void TaskService::restore() {
   for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
     const std::optional<Register> document = register_of(record.get());
-    if (!document || key.value().starts_with(kTaskGroupKeys)) continue;
+    if (!document || task_id_of(key.value()).contains('/')) continue;
     Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
     if (task) by_age_.emplace(task->added, task->id);
     if (task && task->state == TaskState::kCancelled)
@@ -318,6 +326,7 @@ void TaskService::sweep() {
   follow_wall_clock();
   evict_ended();
   forget_old_starts();
+  if (step_.may_delete()) end_pauses();
   ledger_.capacity().forget_past_shortage();
   if (retry_with_room_at_ <= step_.now() && !ledger_.capacity().is_short()) {
     retry_with_room_at_ = Instant::never();
@@ -363,7 +372,8 @@ void TaskService::on_clear() {
   queue_.line() = std::move(waiters);
   active_.clear();
   dead_count_ = 0;
-  new_format_tasks_ = 0;
+  new_format_tasks_ = settings_in_new_format_ = 0;
+  pause_ends_.clear();
   store_format_mark();
   ended_ = {};
   done_.clear();

@@ -27,6 +27,11 @@ namespace waggle::coord {
 // A sender repeats its AwaitQuery every 2 s, so one that has been silent for this long is gone.
 inline constexpr Millis kWaitLease{10'000};
 
+// Refuses a feature that raises the store's format, if OlderNodes names a node for that format.
+[[nodiscard]] std::optional<Outcome> refuse_beside(const std::string& older_node,
+                                                   const Ledger& ledger, const Key& key,
+                                                   std::string_view feature);
+
 class TaskService final : public SwarmService, public KeyspaceHandler, public ClaimDelegate {
  public:
   TaskService(StepContext& step, Ledger& ledger, DeferredRows& rows, const WriteRules& rules,
@@ -165,8 +170,18 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void remember(Task task);
   [[nodiscard]] Change task_change(const Task& task);
 
-  [[nodiscard]] Outcome pause_or_resume(const Session& session, const Key& key,
-                                        std::string_view report, const Author& author);
+  [[nodiscard]] Outcome write_group(const Session& session, const Key& key,
+                                    std::string_view written, const Author& author);
+  [[nodiscard]] std::optional<Outcome> check_settings(const std::string& group,
+                                                      const GroupSettings& settings) const;
+  // Applies the settings, and returns the change that stores them.
+  [[nodiscard]] Change set_group(const std::string& group, const GroupSettings& settings,
+                                 const AgentId& by);
+  void apply_settings(const std::string& group, const GroupSettings& settings);
+  void end_pauses();  // commits
+  // Extends the group's pause. Returns false if that does not cover the whole wait.
+  [[nodiscard]] bool throttle_group(const std::string& group, std::int64_t millis,
+                                    const AgentId& by, std::vector<Change>& changes);
   // These replace the answer's text if the worker's version, or a pause or a rate, keeps a ready
   // task from it. The second includes the first.
   void explain_old_worker(const WaitingClaim& wanted, ClaimResult& answer);
@@ -176,11 +191,11 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void store_starts(const StartWindows::value_type& window);
   void forget_old_starts();
   void restore_groups();
-  // Keeps older coordinators from opening the store while they would ignore a rate or a pause, or
+  // Keeps older coordinators from opening the store while they would ignore a limit or a pause, or
   // drop a task.
   void store_format_mark();
   [[nodiscard]] bool uses_new_format() const {
-    return new_format_tasks_ > 0 || !queue_.paused().empty();
+    return new_format_tasks_ > 0 || !queue_.settings().empty();
   }
   [[nodiscard]] static bool needs_new_format(const Task& task);
   // Refuses the first use of that format while it would cost the shard a standby.
@@ -210,9 +225,11 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::set<std::pair<Instant, std::string>> reserved_slots_;
   std::uint64_t reservations_ = 0;
   std::size_t dead_count_ = 0;
-  std::size_t new_format_tasks_ = 0;     // in active_; see store_format_mark()
-  std::vector<std::string> blocked_;     // see take_blocked()
-  std::set<std::string> stopping_;       // see await_stop()
+  std::size_t new_format_tasks_ = 0;  // in active_; see store_format_mark()
+  std::size_t settings_in_new_format_ = 0;
+  std::set<std::pair<Instant, std::string>> pause_ends_;  // with their groups
+  std::vector<std::string> blocked_;                      // see take_blocked()
+  std::set<std::string> stopping_;                        // see await_stop()
   std::int64_t wall_offset_millis_ = 0;  // from the monotonic clock, as queue_ assumes it
 };
 

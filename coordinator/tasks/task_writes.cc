@@ -61,7 +61,7 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
                                        "store large data under a separate key",
                                        size, limits::kTaskBytes));
   if (entry.key.value().starts_with(kTaskGroupKeys))
-    return pause_or_resume(session, entry.key, put->bytes, author);
+    return write_group(session, entry.key, put->bytes, author);
   const Result<Json::Object> document = document_object("task", put->bytes);
   if (document && document->contains("state"))
     return apply_report(session, mutation, id, read_task_report(*document), author);
@@ -114,6 +114,10 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
   }
   follow_wall_clock();
   Task task = *std::move(read);
+  // The task that stated the rate may end before this one starts.
+  if (const auto group = queue_.groups().find(task.group);
+      task.rate.starts == 0 && group != queue_.groups().end())
+    task.rate = group->second.slowest_stated_rate();
   task.by = session != nullptr ? actor_of(*session) : AgentId(kCoordinatorName);
   task.added_wall_millis = step_.wall_millis();
   task.added = ledger_.head().next();

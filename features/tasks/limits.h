@@ -29,7 +29,10 @@ inline constexpr std::int64_t kTaskStopMillis = 6'000;
 // The dependents that one cancellation rewrites. Beyond: `rejected`.
 inline constexpr std::size_t kCancelledDependents = 20'000;
 inline constexpr std::size_t kCancelledDependentsBytes = std::size_t{64} << 20;
-// Separately: groups with open tasks, paused groups, and windows with recent starts.
+// How long one throttled attempt holds back its group. Its own task waits for all that it asked.
+inline constexpr std::int64_t kThrottleMillisMin = 100;
+inline constexpr std::int64_t kThrottleMillisMax = std::int64_t{3600} * 1000;
+// Separately: groups with open tasks, groups with settings, and windows with recent starts.
 inline constexpr std::size_t kTaskGroups = 10'000;
 inline constexpr std::size_t kRateWindowsPerGroup = 4;
 inline constexpr std::int64_t kRateWindowMillis = std::int64_t{31} * 24 * 3600 * 1000;

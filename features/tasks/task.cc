@@ -106,7 +106,8 @@ Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& fai
     for (const auto& read : {of.read_text("by", 2 * limits::kIdBytes, by),
                              of.read_whole("at", 0, kLatest, failure.wall_millis),
                              of.read_text("why", limits::kTaskWhyBytes, failure.why),
-                             of.read_text("output", limits::kTaskOutputBytes, failure.output)})
+                             of.read_text("output", limits::kTaskOutputBytes, failure.output),
+                             of.read_flag("throttled", failure.throttled)})
       if (!read) return read;
     failure.by = AgentId(by);
     failures.push_back(std::move(failure));
@@ -119,6 +120,7 @@ Json failures_json(const std::vector<TaskFailure>& failures) {
   for (const TaskFailure& failure : failures) {
     Object one{{"by", failure.by.value()}, {"at", failure.wall_millis}, {"why", failure.why}};
     if (!failure.output.empty()) one["output"] = failure.output;
+    if (failure.throttled) one["throttled"] = true;
     list.emplace_back(std::move(one));
   }
   return list;
@@ -225,11 +227,14 @@ Result<TaskReport> read_task_report(const Object& document) {
     if (read) read = read_writes(fields, report.writes);
   } else if (state == "failed") {
     report.kind = TaskReport::Kind::kFailed;
-    report.why = "it failed";
-    read = fields.only({"state", "why", "output", "retry", "retry_after_ms"});
+    read = fields.only({"state", "why", "output", "retry", "retry_after_ms", "throttled"});
+    if (read) read = fields.read_flag("throttled", report.throttled);
+    report.why = report.throttled ? "it was throttled" : "it failed";
     if (read) read = fields.read_text("why", limits::kTaskWhyBytes, report.why);
     if (read) read = fields.read_text("output", limits::kTaskOutputBytes, report.output);
     if (read) read = fields.read_flag("retry", report.retry);
+    if (read && report.throttled && !report.retry)
+      read = failed(Code::kRejected, "a throttled task is always retried");
     if (read && fields.find("retry_after_ms") != nullptr)
       read = fields.read_whole("retry_after_ms", 0, limits::kClaimMillisMax,
                                report.retry_after_millis.emplace());

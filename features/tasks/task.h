@@ -27,7 +27,7 @@
 
 namespace waggle {
 
-// What is put on the key of a group.
+// What is put on the key of a group or a schedule.
 inline constexpr const char* kPauseReport = R"({"state":"paused"})";
 inline constexpr const char* kResumeReport = R"({"state":"resumed"})";
 
@@ -44,7 +44,8 @@ struct TaskFailure {
   AgentId by;
   std::int64_t wall_millis = 0;
   std::string why;
-  std::string output{};  // the end of what the work printed; only the last failure keeps it
+  std::string output{};    // the end of what the work printed; only the last failure keeps it
+  bool throttled = false;  // it used no attempt
   friend bool operator==(const TaskFailure&, const TaskFailure&) = default;
 };
 
@@ -92,6 +93,7 @@ struct TaskReport {
   std::string output;                              // of kFailed
   bool retry = true;                               // of kFailed; false: it is dead at once
   std::optional<std::int64_t> retry_after_millis;  // of kFailed: replaces the backoff
+  bool throttled = false;  // of kFailed: it uses no attempt, and its group waits too
   // Of kChange, as in Task. Either time replaces the start time and any backoff.
   std::optional<std::int64_t> priority;
   std::optional<std::int64_t> not_before_wall_millis;

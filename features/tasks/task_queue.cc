@@ -38,16 +38,37 @@ void add_dependency(TaskQueue::Slot& slot, TaskQueue::Slot& dependency) {
 
 }  // namespace
 
+TaskQueue::Limit TaskQueue::Group::concurrency() const {
+  if (settings.concurrency > 0) return {settings.concurrency, {}};
+  return limits.empty() ? Limit{limits::kAnyConcurrency, {}} : *limits.begin();
+}
+
+std::map<std::int64_t, TaskQueue::Limit> TaskQueue::Group::rates_in_force() const {
+  std::map<std::int64_t, Limit> found;
+  for (const Rate rate : settings.rates) found[rate.window_millis].count = rate.starts;
+  if (found.empty())
+    for (const auto& [window, stated] : rates) found[window] = *stated.begin();
+  return found;
+}
+
+Rate TaskQueue::Group::slowest_stated_rate() const {
+  Rate slowest;
+  for (const auto& [window, stated] : rates)
+    if (const std::uint64_t starts = stated.begin()->count;
+        starts * slowest.window_millis <= std::uint64_t{slowest.starts} * window)
+      slowest = {stated.begin()->count, window};
+  return slowest;
+}
+
 std::string_view TaskQueue::Group::state(Instant now) const {
-  if (held_back(now)) return paused ? "paused" : "throttled";
+  if (held_back(now)) return settings.is_paused(now) ? "paused" : "throttled";
   return full() ? "full" : "open";
 }
 
 std::vector<std::string> TaskQueue::Group::rate_texts() const {
   std::vector<std::string> texts;
-  texts.reserve(rates.size());
-  for (const auto& [window, stated] : rates)
-    texts.push_back(to_text(Rate{stated.begin()->count, window}));
+  for (const auto& [window, limit] : rates_in_force())
+    texts.push_back(to_text(Rate{limit.count, window}));
   return texts;
 }
 
@@ -78,7 +99,7 @@ void TaskQueue::join_group(const Slot& slot) {
   if (slot.task.group.empty() || slot.aside) return;
   Group& group = groups_[slot.task.group];
   group.limits.insert({slot.task.concurrency, slot.task.added});
-  group.paused = paused_.contains(slot.task.group);
+  if (group.limits.size() == 1) group.settings = settings_of(slot.task.group);
   if (const Rate rate = slot.task.rate; rate.starts > 0)
     group.rates[rate.window_millis].insert({rate.starts, slot.task.added});
   apply_rates(slot.task.group, group);
@@ -98,16 +119,18 @@ void TaskQueue::leave_group(const Slot& slot) {
   }
   if (slot.held) --group.held;
   if (!group.limits.empty()) return;
+  throttled_.erase({group.opens_at, slot.task.group});
   groups_.erase(found);
   opened_groups_.erase(slot.task.group);
 }
 
 void TaskQueue::apply_rates(const std::string& name, Group& group) {
-  const Instant before = std::exchange(group.opens_at, Instant{0});
-  for (const auto& [window, stated] : group.rates) {
+  const Instant before = std::exchange(group.opens_at, group.settings.paused_until);
+  group.reached = 0;
+  for (const auto& [window, limit] : group.rates_in_force()) {
     const auto recent = starts_.find({name, window});
     if (recent == starts_.end()) continue;
-    const Instant at = recent->second.room_at({stated.begin()->count, window});
+    const Instant at = recent->second.room_at({limit.count, window});
     if (at > group.opens_at) group.reached = window;
     group.opens_at = std::max(group.opens_at, at);
   }
@@ -116,11 +139,17 @@ void TaskQueue::apply_rates(const std::string& name, Group& group) {
   if (group.opens_at > Instant{0}) throttled_.emplace(group.opens_at, name);
 }
 
-void TaskQueue::set_paused(const std::string& group, bool paused) {
-  paused_.erase(group);
-  if (paused) paused_.insert(group);
+GroupSettings TaskQueue::settings_of(const std::string& group) const {
+  const auto found = settings_.find(group);
+  return found != settings_.end() ? found->second : GroupSettings();
+}
+
+void TaskQueue::set_settings(const std::string& group, const GroupSettings& settings) {
+  settings_.erase(group);
+  if (settings != GroupSettings()) settings_.emplace(group, settings);
   if (!groups_.contains(group)) return;
-  groups_.at(group).paused = paused;
+  groups_.at(group).settings = settings;
+  apply_rates(group, groups_.at(group));
   opened_groups_.insert(group);
 }
 
@@ -303,14 +332,13 @@ std::optional<std::string> TaskQueue::best_of(std::string_view pattern,
 }
 
 const QueuedTask* TaskQueue::held_back(const WaitingClaim& worker, Instant now) {
-  if (paused_.empty() && throttled_.empty()) return nullptr;
+  if (throttled_.empty()) return nullptr;
   const std::string ids = worker.wanted.pattern.substr(kTaskKeys.size());
   const Place* best = nullptr;
   Instant soonest = Instant::never();
   for (auto& [kind, tasks] : ready_) {
     if (kind.group.empty() || !kind.suits(worker.can, worker.takes_colon)) continue;
-    const Group& group = groups_.at(kind.group);
-    const Instant at = group.paused ? Instant::never() : group.opens_at;
+    const Instant at = groups_.at(kind.group).opens_at;
     const Place* const first = at > now && at <= soonest ? tasks.first_match(ids) : nullptr;
     if (first == nullptr) continue;
     best = first;

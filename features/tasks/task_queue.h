@@ -27,6 +27,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "features/claims/claim_line.h"
+#include "features/tasks/group_settings.h"
 #include "features/tasks/rate.h"
 #include "features/tasks/ready_tasks.h"
 #include "features/tasks/waiting_workers.h"
@@ -66,6 +67,10 @@ class TaskQueue {
     [[nodiscard]] bool settled() const {
       return aside || (stuck() && settled_blockers == waits_for.size());
     }
+    [[nodiscard]] std::string_view stage(Instant now) const {
+      if (held) return aside ? "dead" : "held";
+      return waits() ? "waits" : not_before > now ? "later" : "ready";
+    }
     // A dependency keeps it from starting.
     [[nodiscard]] bool waits() const {
       return waits_for.size() > (task.always ? settled_blockers : 0);
@@ -73,20 +78,23 @@ class TaskQueue {
   };
   struct Limit {
     std::uint32_t count = 0;
-    Revision set_by;  // the revision that added the task
+    Revision set_by;  // the revision that added the task; 0 for a setting
     friend auto operator<=>(const Limit&, const Limit&) = default;
   };
-  // The lowest limit that one of its tasks states applies to the whole group.
+  // The lowest limit that one of its tasks states applies to the whole group, unless one is set.
   struct Group {
-    std::multiset<Limit> limits;                         // on concurrency, one for each task
-    std::map<std::int64_t, std::multiset<Limit>> rates;  // by window, in milliseconds
+    std::multiset<Limit> limits = {};                         // on concurrency, one for each task
+    std::map<std::int64_t, std::multiset<Limit>> rates = {};  // by window, in milliseconds
+    GroupSettings settings = {};
     std::size_t held = 0;
-    bool paused = false;
-    Instant opens_at{0};       // when its rates allow a start; promote() resets it
-    std::int64_t reached = 0;  // the window that sets that time
-    [[nodiscard]] const Limit& concurrency() const { return *limits.begin(); }
+    Instant opens_at{0};       // when its pause and its rates allow a start; promote() resets it
+    std::int64_t reached = 0;  // the window that sets that time, or 0 for the pause
+    [[nodiscard]] Limit concurrency() const;
+    [[nodiscard]] std::map<std::int64_t, Limit> rates_in_force() const;  // by window
+    // Of the rates that its tasks state, the one that allows the fewest starts in the long run.
+    [[nodiscard]] Rate slowest_stated_rate() const;
     [[nodiscard]] bool full() const { return held >= concurrency().count; }
-    [[nodiscard]] bool held_back(Instant now) const { return paused || opens_at > now; }
+    [[nodiscard]] bool held_back(Instant now) const { return opens_at > now; }
     [[nodiscard]] bool closed() const { return full() || held_back(Instant{0}); }
     // "paused", "throttled", "full" or "open".
     [[nodiscard]] std::string_view state(Instant now) const;
@@ -97,10 +105,11 @@ class TaskQueue {
   [[nodiscard]] const Slots& slots() const { return tasks_; }
   [[nodiscard]] const std::map<std::string, Group>& groups() const { return groups_; }
   // Unlike groups(), these two outlast a group's open tasks.
-  [[nodiscard]] const std::set<std::string>& paused() const { return paused_; }
+  [[nodiscard]] const std::map<std::string, GroupSettings>& settings() const { return settings_; }
   // A change takes effect when a task of the group is next added or held.
   [[nodiscard]] StartWindows& starts() { return starts_; }
-  void set_paused(const std::string& group, bool paused);
+  [[nodiscard]] GroupSettings settings_of(const std::string& group) const;
+  void set_settings(const std::string& group, const GroupSettings& settings);
 
   // Not ready before `not_before`, nor before all that it comes after is done.
   // REQUIRES: it is not in the queue.
@@ -186,7 +195,7 @@ class TaskQueue {
   Ready ready_;
   std::set<std::pair<Instant, std::string>> later_;  // of them, those whose time has not come
   std::map<std::string, Group> groups_;
-  std::set<std::string> paused_;
+  std::map<std::string, GroupSettings> settings_;  // none is empty
   StartWindows starts_;
   std::set<std::pair<Instant, std::string>> throttled_;  // groups by `opens_at`
   WaitingWorkers line_;

@@ -62,6 +62,9 @@ class WaitingWorkers {
   [[nodiscard]] Ticket first_unserved(const std::function<bool(Ticket)>& accepts);
 
   [[nodiscard]] const WaitingClaim& at(Ticket ticket) const { return places_.at(ticket).waiting; }
+  [[nodiscard]] bool has_request(const Claimant& claimant) const {
+    return !requests_of(claimant).empty();
+  }
   [[nodiscard]] std::size_t size() const { return places_.size(); }
   [[nodiscard]] std::size_t demands() const { return by_demand_.size(); }
   [[nodiscard]] Instant next_wake() const;

@@ -120,7 +120,7 @@ struct AgentLimit {
 // Rounds of one schedule never overlap.
 struct SyncSchedule {
   std::string name;
-  std::string swarm;
+  std::string swarm = {};
   std::vector<std::string> keys = {"*"};  // keys or globs
   std::chrono::milliseconds every{0};
   SyncPriority priority = SyncPriority::kNormal;

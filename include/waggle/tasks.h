@@ -49,9 +49,16 @@ struct TaskChange {
   std::optional<std::chrono::system_clock::time_point> not_before = {};  // replaces a backoff
 };
 
+// What is empty or 0 stays as it is, unless `clear` first removes the limits that were set before.
+struct GroupLimits {
+  std::vector<std::string> rates = {};  // such as "60/m"
+  unsigned concurrency = 0;
+  bool clear = false;
+};
+
 struct TaskGroupView {
   bool paused = false;
-  bool throttled = false;  // by a rate; false while it is paused
+  bool throttled = false;  // by a rate or a worker's report; false while it is paused
   unsigned running = 0;
   unsigned waiting = 0;
   unsigned concurrency = 0;  // 0: no limit
@@ -96,7 +103,12 @@ struct WorkFailure {
   std::string why;
   bool retry = true;        // false: the task is dead at once
   std::string output = {};  // its last 4 KiB are stored
+  // A rate limit has refused the work: the task uses no attempt, and its whole group waits.
+  bool throttled = false;
+  std::optional<std::chrono::milliseconds> retry_after = {};  // replaces the backoff
 };
+// Reads the value of a Retry-After header: seconds or an HTTP date. Failures: kRejected.
+[[nodiscard]] Expected<std::chrono::milliseconds> parse_retry_after(std::string_view header);
 // The work on one task. It should return soon after a stop is requested.
 using TaskWork =
     std::function<std::expected<TaskEnd, WorkFailure>(const HeldTask&, std::stop_token)>;
@@ -110,6 +122,7 @@ enum class TaskOutcome : std::uint8_t {
   kLost,
   kGivenBack,
   kUnknown,  // the report is queued, but got no answer while the claim could last
+  kThrottled,
 };
 [[nodiscard]] std::string_view name_of(TaskOutcome outcome);
 
@@ -179,6 +192,8 @@ class TaskBoard {
   // The next attempt starts after this time instead of the backoff.
   Expected<void> fail(std::string_view id, std::string_view why,
                       std::chrono::milliseconds retry_after);
+  // Reports the failure as run_next() does, for example a throttled one.
+  Expected<void> fail_with(std::string_view id, const WorkFailure& failure);
   // Waits until each task has ended or is blocked by a dead one. Failures: kNotFound, kTimeout.
   [[nodiscard]] Expected<std::vector<TaskView>> wait(const std::vector<std::string>& ids,
                                                      std::chrono::milliseconds timeout);
@@ -192,7 +207,11 @@ class TaskBoard {
   Expected<void> change(std::string_view id, const TaskChange& wanted);
   // No task of the group starts until resume(). Running tasks continue.
   Expected<void> pause(std::string_view group);
+  // The group resumes by itself after this time.
+  Expected<void> pause_for(std::string_view group, std::chrono::milliseconds duration);
   Expected<void> resume(std::string_view group);
+  // These limits replace those that the group's tasks state.
+  Expected<void> limit(std::string_view group, const GroupLimits& limits);
   // Failures: kDenied for another agent's, kConflict while others come after it.
   Expected<void> cancel(std::string_view id);
   // Also cancels all tasks that depend on it, directly or not, or else none.
@@ -203,7 +222,7 @@ class TaskBoard {
   [[nodiscard]] Expected<std::vector<TaskView>> tasks() const;
   // The matching tasks of this agent's copy, oldest first.
   [[nodiscard]] Expected<std::vector<TaskView>> find(const TaskSelection& selection) const;
-  // Asks the coordinator for the groups that have open tasks or are paused, by name.
+  // Asks the coordinator for the groups that have open tasks, limits or a pause, by name.
   [[nodiscard]] Expected<std::map<std::string, TaskGroupView>> groups() const;
 
  private:

@@ -448,7 +448,7 @@ Status RocksdbDatabase::check_meta() {
   if (!number) return std::unexpected(damaged(kMeta, "no format number"));
   const std::uint64_t found = std::stoull(*format);
   const std::uint64_t newest =
-      kind_.name == coordinator_database().name ? kTaskGroupsStoreFormat : kind_.format;
+      kind_.name == coordinator_database().name ? kSettingsStoreFormat : kind_.format;
   if (found < kOldestStoreFormat || found > newest)
     return failed(Code::kUnsupported, path_ + ": has store format " + *format +
                                           ", but this version supports format " +

@@ -61,8 +61,8 @@ class PartWriter {
 
   Status add(std::string_view family, std::string_view key, std::string_view value) {
     if (family == "meta" && key == store_keys::kFormat) return {};  // each copy has its own
-    if (store_keys::is_task_format_mark(family, key))
-      record_.position.format = kTaskGroupsStoreFormat;
+    record_.position.format =
+        std::max(record_.position.format, store_keys::marked_format(family, key));
     record_.changes.push_back({ChangeKind::kPut, strings_.emplace_back(family),
                                strings_.emplace_back(key), strings_.emplace_back(value)});
     bytes_ += key.size() + value.size();

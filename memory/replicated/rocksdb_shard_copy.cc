@@ -406,8 +406,7 @@ LogRecord record_after(const ShardPosition& last, std::vector<RowChange> changes
   ++next.seq;
   next.format = std::max(next.format, kLogFormat);
   for (const RowChange& change : record.changes) {
-    if (store_keys::is_task_format_mark(change.family, change.key))
-      next.format = kTaskGroupsStoreFormat;
+    next.format = std::max(next.format, store_keys::marked_format(change.family, change.key));
     next.bytes += std::ssize(change.family) + std::ssize(change.key) + std::ssize(change.value);
   }
   if (changes_purge_mark(record, ChangeKind::kPut)) next.last_purge = next.seq;

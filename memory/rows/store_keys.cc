@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "memory/store_format.h"
 
 namespace waggle::store_keys {
 namespace {
@@ -259,9 +260,10 @@ std::optional<AuxRow> read_aux(std::string_view bytes) {
                               {}});
 }
 
-bool is_task_format_mark(std::string_view family, std::string_view key) {
+std::uint64_t marked_format(std::string_view family, std::string_view key) {
   const std::optional<AuxRow> row = family == "meta" ? read_aux(key) : std::nullopt;
-  return row && row->table == AuxTable::kTaskFormat;
+  if (!row || row->table != AuxTable::kTaskFormat) return 0;
+  return row->key.empty() ? kTaskGroupsStoreFormat : kSettingsStoreFormat;
 }
 
 std::optional<OutboxAt> read_outbox(std::string_view bytes) {

@@ -31,7 +31,13 @@ bool holds_large_value(const Register* value) {
 
 // What 0.3.0 would ignore or could not read in a record under kTaskKeys, or null.
 const char* task_obstacle(std::string_view key, std::string_view document) {
-  if (key.starts_with(kTaskGroupKeys)) return "is a paused group (resume it)";
+  if (key.starts_with(kTaskGroupKeys))
+    return "is a paused group (resume it), or has limits (clear them)";
+  if (key.starts_with(kScheduleKeys))
+    return member_text(document, "schedule").empty() &&
+                   member_text(document, "state") != R"("paused")"
+               ? nullptr
+               : "is a schedule that was added (remove it) or paused (resume it)";
   const std::string_view state = member_text(document, "state");
   if (state == R"("done")" || state == R"("cancelled")") return nullptr;
   if (member_text(document, "always") == "true")

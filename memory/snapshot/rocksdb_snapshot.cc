@@ -65,9 +65,8 @@ Result<SnapshotHead> head_of(RocksdbDatabase& database, const rocksdb::Snapshot*
           const Result<SwarmRow> row = stored_rows::swarm(key, value);
           if (!row) return std::unexpected(database.bad_row(kMetaFamily, row.error()));
           head.swarms.push_back({row->swarm, row->head, row->floor, row->digest});
-        } else if (keys::is_task_format_mark(kMetaFamily, key)) {
-          head.store_format = kTaskGroupsStoreFormat;
         }
+        head.store_format = std::max(head.store_format, keys::marked_format(kMetaFamily, key));
         return {};
       },
       at);

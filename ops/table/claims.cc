@@ -55,6 +55,7 @@ Status complete_claim(Request& request, ClaimCommand claim) {
   claim.caller = arguments.text("caller");
   claim.outlives_session = arguments.flag("survive_rejoin");
   claim.keeps_place = arguments.flag("keep_place");
+  claim.draining = arguments.flag("draining");
   claim.ahead = arguments.flag("ahead");
   if (claim.ahead && (request.agent.empty() || !arguments.has("batch")))
     return wrong(R"("ahead" needs an agent and "batch")");
@@ -163,7 +164,13 @@ std::vector<Operation> claim_rows() {
        .command = "claim renew",
        .summary = "Renew a claim",
        .effect = Effect::kWrite,
-       .parameters = {pattern, path, token_parameter(), ttl, checkpoint},
+       .parameters = {pattern,
+                      path,
+                      token_parameter(),
+                      ttl,
+                      checkpoint,
+                      {"draining", kFlag, "",
+                       "This worker finishes its tasks, and asks for no more"}},
        .example = R"({"pattern":"leader"})",
        .cli_example = "leader --token 7",
        .build = build_claim<ClaimVerb::kRenew>,

@@ -37,6 +37,8 @@ constexpr std::array kHoldings{
     Holding{.rejoin = Holding::Rejoin::kNothing,
             .begun_by =
                 "log diff export sync schedule_list claim_renew claim_list guard_check task_add "
+                "schedule_add schedule_remove schedule_pause schedule_resume schedule_run "
+                "task_limit task_workers task_counts task_cancel_all "
                 "task_change task_pause task_resume task_groups "
                 "task_wait task_list task_show task_retry task_retry_all task_cancel message_send "
                 "message_receive message_ack inbox agent_describe agent_forget propose vote "

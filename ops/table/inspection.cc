@@ -23,7 +23,7 @@ namespace {
 Status check_inspection(Request& request) {
   if (request.arguments.natural("limit") > kMaxInspectionItems)
     return wrong(fmt::format(R"("limit": expected at most {})", kMaxInspectionItems));
-  for (const char* name : {"match", "after", "round", "prefix", "receipt", "subject"})
+  for (const char* name : {"match", "after", "round", "prefix", "receipt", "subject", "group"})
     if (const std::string text = request.arguments.text(name);
         text.size() > limits::kKeyBytes || !is_utf8(text))
       return wrong(
@@ -40,7 +40,7 @@ Result<Reply> call_view(ClientExecutor& executor, const Request& request) {
                      .state = arguments.text("node"),
                      .after = arguments.text("after"),
                      .limit = static_cast<std::uint32_t>(arguments.natural("limit"))};
-  for (const char* name : {"round", "agent", "task_id", "tree"})
+  for (const char* name : {"round", "agent", "task_id", "tree", "group"})
     if (arguments.has(name)) query.match = arguments.text(name);
   if (arguments.flag("history")) query.state = "history";
   auto document = inspect_swarm(executor, query);
@@ -53,7 +53,7 @@ Result<Reply> call_paged_view(ClientExecutor& executor, const Request& request) 
   InspectQuery query{std::string(request.operation->name), arguments.text("match"),
                      arguments.text("state"), arguments.text("after")};
   // Only "task_page" has these.
-  if (arguments.has("search") || arguments.has("order")) {
+  if (arguments.has("search") || arguments.has("order") || arguments.has("group")) {
     query.view = "task_search";
     query.state = task_filter_text(arguments);
     if (const auto valid = read_task_filter(query.state); !valid)
@@ -121,6 +121,7 @@ Operation task_page_row() {
       Parameter{"order", ParameterType::kString, "",
                 "Which come first; without it or `search`, tasks are sorted by id"}
           .one_of({"oldest", "newest"}));
+  row.parameters.emplace_back("group", ParameterType::kString, "", "Only tasks of this group");
   return row;
 }
 
@@ -179,6 +180,12 @@ std::vector<Operation> inspection_rows() {
       paged_view_row("conflict_page", "List a page of parked conflicts, without their values",
                      touches::everything),
       task_page_row(),
+      {.name = "task_counts",
+       .summary = "Count the open and dead tasks by stage",
+       .parameters = {{"group", kString, "", "Only tasks of this group"}},
+       .build = check_inspection,
+       .call = call_view,
+       .touches = touches::tasks},
       {.name = "task_links",
        .summary = "Show a task's stage, the tasks that it waits for and those that wait for it",
        .parameters = {task},

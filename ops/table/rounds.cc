@@ -83,37 +83,6 @@ Result<Reply> call_sync(ClientExecutor& executor, const Request& request) {
   return round_reply({}, *report);
 }
 
-Json schedule_json(const ScheduleInfo& info) {
-  const bool cron = !info.schedule.cron.empty();
-  return Json::object(
-      {{"name", info.schedule.name},
-       {"swarm", info.schedule.swarm.value()},
-       {"keys", names_json(info.schedule.keys)},
-       {"every_ms", info.schedule.every_millis},
-       {"cron", cron ? Json(info.schedule.cron) : Json()},
-       {"time_zone", cron ? Json(info.schedule.time_zone) : Json()},
-       {"time_zone_version",
-        info.time_zone_version.empty() ? Json() : Json(info.time_zone_version)},
-       {"task_title", info.adds_tasks() ? Json(info.task_title) : Json()},
-       {"overlap", info.schedule.overlap},
-       {"priority", to_text(info.schedule.priority)},
-       {"min_offers", std::uint64_t{info.schedule.min_offers}},
-       {"running", info.running},
-       {"runs", info.runs},
-       {"last_run", info.runs > 0 ? Json(wall_text(info.last_wall_millis)) : Json()},
-       {"last_outcome", info.last_outcome.empty() ? Json() : Json(info.last_outcome)},
-       {"text", info.last_text},
-       {"next_run", wall_text(info.next_wall_millis)}});
-}
-
-Result<Reply> call_schedules(ClientExecutor& executor, const Request&) {
-  const auto result = executor.query(SchedulesQuery{});
-  if (!result) return std::unexpected(result.error());
-  Json schedules = Json::Array{};
-  for (const ScheduleInfo& info : result->schedules) schedules.push(schedule_json(info));
-  return Reply{Json::object({{"schedules", schedules}})};
-}
-
 }  // namespace
 
 std::vector<Operation> round_rows() {
@@ -177,14 +146,6 @@ std::vector<Operation> round_rows() {
        .build = build_sync,
        .call = call_sync,
        .runs_round = true},
-      {.name = "schedule_list",
-       .command = "schedule ls",
-       .summary = "List scheduled rounds and tasks with their last result and next run",
-       .cli_help = "Schedules are [[schedule]] sections in the coordinator's configuration file.\n"
-                   "The list has those of all swarms.",
-       .call = call_schedules,
-       .touches = touches::nothing,
-       .paged_by_offset = true},
   };
 }
 

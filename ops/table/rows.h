@@ -20,6 +20,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> history_rows();
 [[nodiscard]] std::vector<Operation> tree_rows();
 [[nodiscard]] std::vector<Operation> round_rows();
+[[nodiscard]] std::vector<Operation> schedule_rows();
 [[nodiscard]] std::vector<Operation> claim_rows();
 [[nodiscard]] std::vector<Operation> task_rows();
 [[nodiscard]] std::vector<Operation> message_rows();

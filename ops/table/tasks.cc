@@ -3,11 +3,13 @@
 #include "ops/queries/tasks.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/json/document_fields.h"
 #include "features/tasks/task_filter.h"
 #include "ops/builders.h"
 #include "ops/durations.h"
@@ -20,6 +22,7 @@
 #include "ops/timestamp.h"
 #include "ops/waits.h"
 #include "protocol/messages/claims.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
 namespace {
@@ -88,11 +91,15 @@ Status build_task_done(Request& request) {
 Status build_task_fail(Request& request) {
   const Arguments& arguments = request.arguments;
   std::optional<std::int64_t> delay;
-  if (arguments.has("retry_after")) delay = arguments.millis("retry_after");
+  if (arguments.has("retry_after")) {
+    const auto millis = parse_delay(arguments.text("retry_after"), SystemClock().now().wall_millis);
+    if (!millis) return wrong(R"("retry_after": )" + millis.error().text);
+    delay = *millis;
+  }
   if (delay && !arguments.flag("retry")) return wrong(R"("retry_after" excludes "retry")");
-  return set_worker_report(request,
-                           task_failed_report(arguments.text("why"), arguments.flag("retry"), delay,
-                                              arguments.text("output")));
+  return set_worker_report(
+      request, task_failed_report(arguments.text("why"), arguments.flag("retry"), delay,
+                                  arguments.text("output"), arguments.flag("throttled")));
 }
 
 Status build_task_wait(Request& request) {
@@ -119,20 +126,48 @@ Status build_task_change(Request& request) {
   return report ? set_task_write(request, PutOp{ContentType::kJson, *report}) : to_status(report);
 }
 
-Status set_group_write(Request& request, const char* report) {
+Status set_group_write(Request& request, const std::string& report) {
   const std::string group = request.arguments.text("group");
   set_document_write(request, task_group_key(group), PutOp{ContentType::kJson, report});
-  return check_task_group(group);
+  if (Status valid = check_task_group(group); !valid) return valid;
+  return to_status(change_group({}, report, Instant{0}));
+}
+
+Status build_task_pause(Request& request) {
+  Json report = Json::object({{"state", "paused"}});
+  if (request.arguments.has("duration")) report.set("for_ms", request.arguments.millis("duration"));
+  return set_group_write(request, report.canonical());
+}
+
+Status build_task_limit(Request& request) {
+  const Arguments& arguments = request.arguments;
+  Json report = Json::object({{"state", "limited"}});
+  if (arguments.flag("clear")) report.set("clear", true);
+  if (arguments.has("rate")) report.set("rates", json_texts(arguments.texts("rate")));
+  if (arguments.has("concurrency")) report.set("concurrency", arguments.natural("concurrency"));
+  if (report.members().size() == 1) return wrong(R"(give "rate", "concurrency" or "clear")");
+  return set_group_write(request, report.canonical());
+}
+
+// For a view whose rows are `name` in the reply.
+Result<Reply> list_view(ClientExecutor& executor, const Request& request, const char* name) {
+  const Arguments& arguments = request.arguments;
+  const Result<ViewPage> page =
+      read_view(executor, {.view = std::string(request.operation->name)},
+                arguments.has("limit") ? arguments.natural("limit") : SIZE_MAX);
+  // A swarm that does not exist has none.
+  if (!page && page.error().code != Code::kNotFound) return std::unexpected(page.error());
+  return Reply{Json::object({{name, page ? page->items : Json::Array()}})};
 }
 
 Result<Reply> call_task_groups(ClientExecutor& executor, const Request& request) {
-  const Arguments& arguments = request.arguments;
-  const Result<ViewPage> page =
-      read_view(executor, {.view = "task_groups"},
-                arguments.has("limit") ? arguments.natural("limit") : SIZE_MAX);
-  // A swarm that does not exist has no groups.
-  if (!page && page.error().code != Code::kNotFound) return std::unexpected(page.error());
-  return Reply{Json::object({{"groups", page ? page->items : Json::Array()}})};
+  return list_view(executor, request, "groups");
+}
+
+Result<Reply> call_task_workers(ClientExecutor& executor, const Request& request) {
+  (void)inspect_swarm(executor,
+                      {.view = "probe_holders"});  // finds the connections that have closed
+  return list_view(executor, request, "workers");
 }
 
 Status build_task_cancel(Request& request) {
@@ -163,35 +198,64 @@ Result<Reply> call_task_list(ClientExecutor& executor, const Request& request) {
   return reply;
 }
 
-Result<Reply> call_task_retry_all(ClientExecutor& executor, const Request& request) {
-  const Result<Json::Array> tasks = list_tasks(executor, request.arguments);
+// Commits `write` to each matching task, and returns the ids of those that it changed.
+Result<Reply> write_to_matching(ClientExecutor& executor, const Request& request, Entry write,
+                                const char* participle) {
+  const bool cancels = std::holds_alternative<DeleteOp>(write.op);
+  Arguments filters = request.arguments;
+  filters.set("bodies", false);
+  const Result<Json::Array> tasks = list_tasks(executor, filters);
   if (!tasks) return std::unexpected(tasks.error());
-  // Oldest first, or an "always" task could start before its dependencies are open again.
-  std::map<std::uint64_t, std::string> by_age;
+  // Retries go oldest first, or an "always" task could start before its dependencies are open
+  // again. Cancellations go newest first, so that a task's dependents are gone before it.
+  std::map<std::uint64_t, std::string> in_order;
   for (const Json& item : *tasks) {
     const Arguments task(item);
-    by_age.emplace(task.natural("added"), task.text("id"));
+    in_order.emplace(cancels ? ~task.natural("added") : task.natural("added"), task.text("id"));
   }
-  Json::Array retried;
+  Json::Array changed;
   std::optional<Error> error;
-  for (const auto& [added, id] : by_age) {
-    const Result<Reply> reply =
-        executor.commit({{task_key(id), {}, PutOp{ContentType::kJson, task_retry_report()}, {}}});
+  for (const auto& [place, id] : in_order) {
+    write.key = task_key(id);
+    const Result<Reply> reply = executor.commit({write});
     if (reply && reply->ok()) {
-      retried.emplace_back(id);
+      changed.emplace_back(id);
       continue;
     }
-    // Another client may have retried or cancelled it since the listing.
-    if (reply && (reply->code == Code::kConflict ||
+    // It may have been retried or have ended since the listing.
+    if (reply && ((reply->code == Code::kConflict && !cancels) ||
                   Arguments(reply->body).text("reason") == to_text(Reason::kClosed)))
       continue;
     error = reply ? Error{reply->code, reply->message} : reply.error();
-    if (error->code != Code::kDenied) break;  // the next task may be allowed
+    if (error->code != Code::kDenied && error->code != Code::kConflict)
+      break;  // the next may succeed
   }
   if (error)
-    return failed(error->code, fmt::format("{} ({} of {} tasks were retried)", error->text,
-                                           retried.size(), by_age.size()));
-  return Reply{Json::object({{"retried", std::move(retried)}})};
+    return failed(error->code, fmt::format("{} ({} of {} tasks were {})", error->text,
+                                           changed.size(), in_order.size(), participle));
+  return Reply{Json::object({{participle, std::move(changed)}})};
+}
+
+Result<Reply> call_task_retry_all(ClientExecutor& executor, const Request& request) {
+  return write_to_matching(executor, request,
+                           {{}, {}, PutOp{ContentType::kJson, task_retry_report()}, {}}, "retried");
+}
+
+Status build_task_cancel_all(Request& request) {
+  Arguments& arguments = request.arguments;
+  const auto is_given = [&](const char* name) { return !arguments.text(name).empty(); };
+  if (!arguments.flag("all") && !arguments.has("stage") &&
+      std::ranges::none_of(std::array{"of", "title", "search", "why", "group", "needs", "by"},
+                           is_given))
+    return wrong(R"(give a filter such as "group", or "all" to cancel every open and dead task)");
+  arguments.erase("all");
+  return build_task_list(request);
+}
+
+Result<Reply> call_task_cancel_all(ClientExecutor& executor, const Request& request) {
+  Entry write{{}, {}, DeleteOp{}, {}};
+  if (request.arguments.flag("dependents")) write.metadata[kDependentsMetadata] = "true";
+  return write_to_matching(executor, request, std::move(write), "cancelled");
 }
 
 Result<Reply> call_task_show(ClientExecutor& executor, const Request& request) {
@@ -217,7 +281,8 @@ std::vector<Parameter> with_task_filters(std::vector<Parameter> own) {
 }
 
 std::vector<Parameter> retry_filters() {
-  std::vector<Parameter> filters = with_task_filters({});
+  std::vector<Parameter> filters = with_task_filters(
+      {{"search", ParameterType::kString, "", "Only tasks whose id or title contains this text"}});
   filters.push_back(
       Parameter{"stage", ParameterType::kString, "--stage", "Only dead tasks can be retried"}
           .one_of({"dead"})
@@ -225,13 +290,19 @@ std::vector<Parameter> retry_filters() {
   return filters;
 }
 
-// On the command line, --all or a filter selects "task_retry_all".
-std::vector<Parameter> retry_parameters(const Parameter& id) {
-  std::vector<Parameter> parameters{
-      id.required_on_cli(false),
-      Parameter{"all", ParameterType::kFlag, "--all", "Retry all dead tasks"}.cli_only()};
-  for (const Parameter& filter : retry_filters()) parameters.push_back(filter.cli_only());
-  return parameters;
+std::vector<Parameter> cancel_filters() {
+  return with_task_filters(
+      {{"all", ParameterType::kFlag, "--all", "Cancel all open and dead tasks"},
+       {"stage", ParameterType::kNames, "--stage STAGE,...",
+        "Only these: waits, ready, held, later, dead; open; paused, throttled"}});
+}
+
+// On the command line, --all or a filter selects the row for all matching tasks.
+std::vector<Parameter> or_filters(std::vector<Parameter> own,
+                                  const std::vector<Parameter>& filters) {
+  for (const Parameter& filter : filters)
+    if (!filter.syntax.empty()) own.push_back(filter.cli_only());
+  return own;
 }
 
 }  // namespace
@@ -240,6 +311,10 @@ std::vector<Operation> task_rows() {
   using enum ParameterType;
   const Parameter id = Parameter{"task_id", kString, "TASK", "Task id"}.required();
   const Parameter group = Parameter{"group", kString, "GROUP", "Name of the group"}.required();
+  const Parameter dependents{"dependents", kFlag, "--dependents",
+                             "Also cancel all tasks that cannot run without it"};
+  std::vector<Parameter> cancel_all = cancel_filters();
+  cancel_all.push_back(dependents);
   return {
       {.name = "task_add",
        .command = "task add",
@@ -321,10 +396,13 @@ std::vector<Operation> task_rows() {
             Parameter{"retry", kFlag, "--no-retry",
                       "Without a retry, the task is marked dead at once"}
                 .defaults_to(true),
-            {"retry_after", kDuration, "--retry-after TIME", "Delay before the next attempt"},
+            {"retry_after", kString, "--retry-after TIME",
+             "Delay before the next attempt: a duration, or a Retry-After header's value"},
             Parameter{"output", kString, "--output TEXT",
                       "The work's output; its last 4 KiB are stored"}
-                .may_be_empty()},
+                .may_be_empty(),
+            {"throttled", kFlag, "--throttled",
+             "A rate limit refused the work: use no attempt, and let the whole group wait"}},
        .example = R"({"task_id":"fetch","why":"timeout"})",
        .cli_example = "fetch --why timeout --token 7",
        .build = build_task_fail,
@@ -374,7 +452,10 @@ std::vector<Operation> task_rows() {
        .command = "task retry",
        .summary = "Put a dead task back in the queue, or end a backoff",
        .effect = Effect::kWrite,
-       .parameters = retry_parameters(id),
+       .parameters =
+           or_filters({id.required_on_cli(false),
+                       Parameter{"all", kFlag, "--all", "Retry all dead tasks"}.cli_only()},
+                      retry_filters()),
        .example = R"({"task_id":"upload"})",
        .cli_example = "upload",
        .cli_help =
@@ -406,10 +487,10 @@ std::vector<Operation> task_rows() {
        .command = "task pause",
        .summary = "Start no more tasks of a group until it is resumed",
        .effect = Effect::kWrite,
-       .parameters = {group},
+       .parameters = {group, {"duration", kDuration, "--for TIME", "Resume it after this time"}},
        .example = R"({"group":"mail"})",
-       .cli_example = "mail",
-       .build = [](Request& request) { return set_group_write(request, kPauseReport); }},
+       .cli_example = "mail --for 30s",
+       .build = build_task_pause},
       {.name = "task_resume",
        .command = "task resume",
        .summary = "Resume a paused group",
@@ -418,9 +499,29 @@ std::vector<Operation> task_rows() {
        .example = R"({"group":"mail"})",
        .cli_example = "mail",
        .build = [](Request& request) { return set_group_write(request, kResumeReport); }},
+      {.name = "task_limit",
+       .command = "task limit",
+       .summary = "Set a group's limits, in place of those that its tasks state",
+       .effect = Effect::kWrite,
+       .parameters = {group,
+                      {"rate", kNames, "--rate N/TIME,...", "Most starts per time, such as 60/m"},
+                      {"concurrency", kPositive, "--concurrency N",
+                       "Tasks of the group that run at once"},
+                      {"clear", kFlag, "--clear", "Remove the limits that were set before"}},
+       .example = R"({"group":"mail","rate":"60/m"})",
+       .cli_example = "mail --rate 60/m --concurrency 4",
+       .build = build_task_limit},
+      {.name = "task_workers",
+       .command = "task workers",
+       .summary = "List the workers, with what each can do, holds and waits for",
+       .parameters = {{"limit", kPositive, "--limit N", "Only the first N workers"}},
+       .cli_example = "--limit 20",
+       .call = call_task_workers,
+       .touches = touches::summary,
+       .size_limit = "limit"},
       {.name = "task_groups",
        .command = "task groups",
-       .summary = "List the groups that have open tasks or are paused",
+       .summary = "List the groups that have open tasks, limits or a pause",
        .parameters = {{"limit", kPositive, "--limit N", "Only the first N groups"}},
        .cli_example = "--limit 20",
        .call = call_task_groups,
@@ -430,13 +531,21 @@ std::vector<Operation> task_rows() {
        .command = "task cancel",
        .summary = "Cancel an open or dead task",
        .effect = Effect::kWrite,
-       .parameters = {id,
-                      {"dependents", kFlag, "--dependents",
-                       "Also cancel all tasks that cannot run without it"}},
+       .parameters = or_filters({id.required_on_cli(false), dependents}, cancel_filters()),
        .example = R"({"task_id":"fetch"})",
        .cli_example = "fetch",
+       .cli_help = "With --all or filters instead of TASK, prints the ids of the cancelled tasks.",
        .build = build_task_cancel,
        .call = write_existing_task},
+      {.name = "task_cancel_all",
+       .summary = "Cancel all open and dead tasks that match the filters",
+       .effect = Effect::kWrite,
+       .parameters = cancel_all,
+       .example = R"({"title":"fetch"})",
+       .build = build_task_cancel_all,
+       .call = call_task_cancel_all,
+       .touches = touches::tasks,
+       .only_commits = true},
   };
 }
 

@@ -78,6 +78,14 @@ groups:
           summary: "Several agents stopped sending heartbeats"
           description: Check their processes and the network.
 
+      - alert: WaggleScheduleFailing
+        expr: waggle_schedule_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Schedule {{ $labels.schedule }} fails, or skips its due times for an open task"
+          description: See the cause in `waggle schedule ls`.
+
       - alert: WaggleSnapshotOverdue
         expr: >
           waggle_snapshot_interval_seconds

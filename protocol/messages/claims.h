@@ -43,6 +43,8 @@ struct ClaimRequest {
   bool outlives_session = false;
   // To release: the claim's current checkpoint stays. `checkpoint` is for older coordinators.
   bool keeps_checkpoint = false;
+  // To renew a task: the worker will ask for no further one.
+  bool draining = false;
   // To take files, if `pattern` does not say all: the paths of a list, or one path with the file
   // mark. See features/claims/path_list.h.
   std::vector<std::string> paths{};

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "memory/rocksdb_store.h"
+#include "protocol/event.h"
 
 namespace waggle {
 
@@ -37,8 +38,8 @@ struct ShardBinding {
   std::function<TaskFailures::Causes()> failing_tasks;
   // Added to the coordinator's status.
   std::function<std::vector<NamedCount>()> counters;
-  // See CoordinatorOptions::older_node. Must not block.
-  std::function<std::string()> older_node = [] { return std::string(); };
+  // Must not block.
+  std::function<OlderNodes()> older_nodes = [] { return OlderNodes(); };
 };
 
 }  // namespace waggle

@@ -142,7 +142,7 @@ inline constexpr int kFields<EphemeralRequest> = 2;
 template <>
 inline constexpr int kFields<EphemeralState> = 6;
 template <>
-inline constexpr int kFields<ClaimRequest> = 19;
+inline constexpr int kFields<ClaimRequest> = 20;
 template <>
 inline constexpr int kFields<ClaimResult> = 17;
 template <>
@@ -198,7 +198,7 @@ inline constexpr int kFields<Mutation> = 7;
 template <>
 inline constexpr int kFields<Outcome> = 15;
 template <>
-inline constexpr int kFields<StoredSchedule> = 9;
+inline constexpr int kFields<StoredSchedule> = 10;
 template <>
 inline constexpr int kFields<StoreRow> = 4;
 template <>
@@ -246,7 +246,7 @@ inline constexpr int kFields<UnusedOffer> = 3;
 template <>
 inline constexpr int kFields<Schedule> = 9;
 template <>
-inline constexpr int kFields<ScheduleInfo> = 9;
+inline constexpr int kFields<ScheduleInfo> = 12;
 template <>
 inline constexpr int kFields<PresenceRequest> = 4;
 template <>

@@ -32,6 +32,8 @@ MESSAGE = [{"op": "message_send", "to": "tester", "message_id": "m1", "body": "h
 # What an example needs besides STATE. The last reply gives the fencing token.
 SETUP = {
     "claim_renew": CLAIM, "claim_release": CLAIM, "claim_handover": CLAIM,
+    **{f"schedule_{verb}": [{"op": "schedule_add", "name": "nightly", "task": "t", "every": "1d"}]
+       for verb in ("remove", "pause", "resume", "run")},
     "task_done": TASK, "task_fail": TASK,
     "task_retry": [{"op": "task_add", "task_id": "upload", "title": "upload"},
                    {"op": "task_claim", "of": "upload"},

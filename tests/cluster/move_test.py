@@ -37,6 +37,17 @@ class Move(MoveCase):
                         f"WHERE shard = {shard} AND position('{text}'::bytea IN body) > 0") != "0"
 
     def test_each_due_time_adds_one_task_across_moves(self):
+        self.node("a", "--cluster-shards", 2, config=RECURRING)
+        self.check_due_times()
+
+    def test_each_due_time_of_an_added_schedule_adds_one_task_across_moves(self):
+        self.node("a", "--cluster-shards", 2)
+        self.out("schedule", "add", "t", "--every", "250ms", "--overlap", "--task", "t")
+        self.out("task", "limit", "api", "--rate", "3/h")
+        self.check_due_times()
+        self.assertEqual(self.json("task", "groups")["groups"][0]["rates"], ["3/h"])
+
+    def check_due_times(self):
         def due_times():
             return [datetime.fromisoformat(task["id"][2:])
                     for task in self.json("task", "ls", "--order", "oldest")["tasks"]]
@@ -44,7 +55,6 @@ class Move(MoveCase):
         def runs():
             return self.json("schedule", "ls")["schedules"][0]["runs"]
 
-        self.node("a", "--cluster-shards", 2, config=RECURRING)
         self.put("key", "value")
         self.until(due_times, "the first task")
         for _ in range(2):

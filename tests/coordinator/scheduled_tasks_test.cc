@@ -71,6 +71,56 @@ BOOST_AUTO_TEST_CASE(a_recurring_task_is_stored_with_its_progress_and_the_format
   BOOST_TEST(bench.rows<StoreRow>().at(0)->schedules.at(0).runs == 1U);
 }
 
+BOOST_AUTO_TEST_CASE(a_schedule_is_stalled_while_it_skips_for_a_task_that_is_an_hour_old) {
+  TaskBench bench(every_second(false));
+  const auto is_stalled = [&] { return bench.core.gauges().schedules.at(0).stalled; };
+  bench.pass(3'000);
+  BOOST_TEST(!is_stalled());
+  bench.now.wall_millis += 3'600'000;
+  BOOST_TEST(is_stalled());
+  bench.cancel(kFirst);
+  BOOST_TEST(!is_stalled());
+}
+
+BOOST_AUTO_TEST_CASE(a_paused_schedule_makes_up_for_nothing_and_keeps_its_rhythm) {
+  const std::string added =
+      R"({"state":"added","schedule":{"every":1000,"overlap":true,"task":{"title":"t"}}})";
+  for (const bool configured : {false, true}) {
+    TaskBench bench(configured ? every_second(true) : CoreBench::defaults());
+    const auto write = [&](const std::string& json) {
+      return bench.put_json("a", "~task/schedule/poll", json);
+    };
+    BOOST_TEST((write(added).code == (configured ? Code::kConflict : Code::kCommitted)));
+    BOOST_TEST(write(kPauseReport).changed);
+    bench.pass(2'000);
+    bench.wait(500);
+    BOOST_TEST(write(kResumeReport).changed);
+    BOOST_TEST(bench.core.gauges().schedules.at(0).runs == 0U);
+    bench.wait(500);
+    BOOST_TEST((!bench.starts(kFirst) && !bench.starts(kSecond) && bench.starts(kThird)));
+    BOOST_TEST(write(R"({"state":"run"})").text.contains("'poll-run0"));
+    BOOST_TEST(bench.core.gauges().schedules.at(0).runs == 2U);
+    const Outcome removed = bench.write("a", {Key("~task/schedule/poll"), {}, DeleteOp{}, {}});
+    BOOST_TEST(removed.changed == !configured);
+    BOOST_TEST(bench.core.gauges().schedules.size() == (configured ? 1U : 0U));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(an_added_schedule_is_stored_with_its_task_and_the_configuration_hides_it) {
+  TaskBench bench;
+  bench.put_json("a", "~task/schedule/poll",
+                 R"({"state":"added","schedule":{"every":1000,"task":{"title":"added"}}})");
+  bench.wait(1'000);
+  CoordinatorState state = bench.stored();
+  for (const AuxRow* row : bench.rows<AuxRow>()) state.aux.push_back(*row);
+  const std::vector<ScheduleInfo> continued =
+      TaskBench(CoreBench::defaults(), state).core.gauges().schedules;
+  BOOST_TEST((continued.at(0).runs == 1U && continued.at(0).next_wall_millis == 1'002'000));
+  const std::vector<ScheduleInfo> hidden =
+      TaskBench(every_second(false), state).core.gauges().schedules;
+  BOOST_TEST((hidden.size() == 1U && hidden.at(0).task_title == "t"));
+}
+
 BOOST_AUTO_TEST_CASE(a_schedule_is_suspended_while_the_clock_is_far_behind) {
   TaskBench bench(every_second(true));
   bench.pass(1'000);

@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "coordinator/schedules/schedule_document.h"
+
 namespace waggle::scheduler_test {
 
 BOOST_AUTO_TEST_CASE(a_schedule_skips_the_start_times_that_pass_during_a_run) {
@@ -151,6 +153,45 @@ BOOST_AUTO_TEST_CASE(a_node_with_other_zone_rules_does_not_serve_a_due_time_agai
   for (const std::int64_t hours : {16, 17, 40})
     BOOST_TEST(added_at_start(schedule, stored, hours * kHour).empty());
   BOOST_TEST(added_at_start(schedule, stored, 41 * kHour).size() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(rounds_that_are_due_together_wait_for_room) {
+  std::vector<Schedule> all(3, every_minute());
+  all[1].name = "second";
+  all[2].name = "third";
+  Scheduler scheduler(all, {}, 2);
+  BOOST_TEST(scheduler.start_due(Instant{0}, 0).empty());
+  BOOST_TEST(scheduler.start_due(Instant{60'000}, 60'000).size() == 2U);
+  BOOST_TEST((scheduler.next_wake() == Instant::never()));
+  scheduler.finish(0, {}, Instant{60'001}, 60'001);
+  BOOST_TEST(scheduler.start_due(Instant{120'000}, 120'000) == std::vector<std::size_t>{2});
+}
+
+BOOST_AUTO_TEST_CASE(a_round_by_hand_leaves_the_rhythm_alone_and_survives_a_restart_until_it_ran) {
+  const ScheduleRecords requested{{"jobs", {.paused = false, .request = Revision(7)}}};
+  std::vector<StoredSchedule> stored = stored_after_one_run();
+  for (const int start : {0, 1, 2}) {
+    Scheduler scheduler({every_minute()}, stored);
+    scheduler.apply(SwarmId("s"), requested, Instant{0}, 70'000);
+    BOOST_TEST(scheduler.start_due(Instant{0}, 70'000).size() == (start < 2 ? 1U : 0U));
+    if (start == 1) scheduler.finish(0, {}, Instant{0}, 70'000);
+    BOOST_TEST(scheduler.status(Instant{0}, 70'000).at(0).next_wall_millis == 120'000);
+    stored = scheduler.take_changes(Instant{0}, 70'000).value();
+  }
+  BOOST_TEST(stored.at(0).runs == 2U);
+}
+
+BOOST_AUTO_TEST_CASE(a_zone_inside_a_cron_expression_is_taken_or_gets_advice) {
+  Schedule schedule{RoundOptions(), "jobs", SwarmId("s"), {Key("*")}};
+  for (const char* cron : {"CRON_TZ=Asia/Tokyo 0 9 * * *", " TZ=Asia/Tokyo\t0 9 * * *"}) {
+    schedule.cron = cron;
+    const Schedule normal = check_schedule(schedule).value();
+    BOOST_TEST(normal.cron + ' ' + normal.time_zone == "0 9 * * * Asia/Tokyo");
+  }
+  schedule.time_zone = "Europe/Berlin";
+  BOOST_TEST(check_schedule(schedule).error().text.contains("different zones"));
+  schedule.cron = "0 9 * * * Europe/Berlin";
+  BOOST_TEST(check_schedule(schedule).error().text.contains("give the zone as `time_zone`"));
 }
 
 BOOST_AUTO_TEST_CASE(a_recurring_task_is_checked_with_its_schedule) {

@@ -24,6 +24,108 @@ BOOST_AUTO_TEST_CASE(every_rate_of_a_group_applies) {
   BOOST_TEST(bench.starts("3"));
 }
 
+BOOST_AUTO_TEST_CASE(a_task_keeps_the_slowest_rate_that_its_group_had_when_it_was_added) {
+  TaskBench bench;
+  bench.add("before", R"(,"group":"g")");
+  bench.add("fast", R"(,"group":"g","rate":"5/s")");
+  bench.add("planner", R"(,"group":"g","rate":"1/10s")");
+  bench.add("step", R"(,"group":"g")");
+  BOOST_TEST(bench.task("before").rate.starts == 0U);
+  bench.complete("planner");
+  bench.pass(9'000);
+  BOOST_TEST(!bench.starts("step"));
+  bench.pass(1'000);
+  BOOST_TEST(bench.starts("step"));
+}
+
+BOOST_AUTO_TEST_CASE(set_limits_replace_the_stated_ones_until_they_are_cleared) {
+  TaskBench bench;
+  const auto limit = [&](const std::string& fields) {
+    return bench.put_json("b", "~task/group/g", R"({"state":"limited",)" + fields + "}");
+  };
+  for (const char* id : {"1", "2", "3", "4"})
+    bench.add(id, R"(,"group":"g","rate":"1/h","concurrency":1)");
+  BOOST_TEST(bench.starts("1"));
+  BOOST_TEST(limit(R"("rates":["9/s"])").changed);
+  BOOST_TEST(!bench.starts("2"));
+  BOOST_TEST(limit(R"("concurrency":2)").changed);
+  BOOST_TEST(!limit(R"("concurrency":2)").changed);
+  BOOST_TEST((bench.starts("2") && !bench.starts("3")));
+  BOOST_TEST(limit(R"("concurrency":9)").changed);
+  TaskBench restarted(CoreBench::defaults(), bench.stored());
+  BOOST_TEST(restarted.starts("3"));
+  BOOST_TEST(limit(R"("clear":true,"concurrency":9)").changed);
+  BOOST_TEST(!bench.starts("3"));
+  BOOST_TEST((limit(R"("rates":["1/m","2/60s"])").code == Code::kRejected));
+}
+
+BOOST_AUTO_TEST_CASE(a_pause_with_a_time_ends_by_itself_and_leaves_no_record) {
+  TaskBench before;
+  before.add("t", R"(,"group":"g")");
+  BOOST_TEST(before.put_json("a", "~task/group/g", R"({"state":"paused","for_ms":5000})").changed);
+  TaskBench restarted(CoreBench::defaults(), before.stored());
+  for (TaskBench* bench : {&before, &restarted}) {
+    bench->pass(4'000);
+    BOOST_TEST(
+        bench->take("c", "~task/t").text.contains("is paused; the next task can start in 1 s"));
+    bench->pass(1'000);
+    BOOST_TEST(bench->starts("t"));
+    bench->pass(1'000);
+    BOOST_TEST(!bench->core.swarm(SwarmId("s"))->find(task_group_key("g"))->live());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_throttled_attempt_is_free_and_only_extends_its_groups_wait) {
+  TaskBench bench;
+  const auto throttle = [&](const ClaimResult& taken, std::int64_t millis) {
+    BOOST_REQUIRE(
+        bench
+            .report(
+                "b", taken,
+                fmt::format(R"({{"state":"failed","throttled":true,"retry_after_ms":{}}})", millis))
+            .changed);
+  };
+  for (const char* id : {"1", "2", "3"}) bench.add(id, R"(,"group":"g","retries":0)");
+  for (const char* id : {"alone", "other"}) bench.add(id, R"(,"retries":0)");
+  const ClaimResult first = bench.take("b", "~task/1"), second = bench.take("b", "~task/2");
+  throttle(first, 5'000);
+  throttle(second, 1'000);
+  throttle(bench.take("b", "~task/alone"), 5'000);
+  bench.pass(4'000);
+  BOOST_TEST((!bench.starts("2") && !bench.starts("3") && !bench.starts("alone") &&
+              bench.starts("other")));
+  bench.pass(1'000);
+  BOOST_TEST((bench.starts("1") && bench.starts("alone")));
+  BOOST_TEST(bench.task("1").attempts + bench.task("alone").attempts == 0U);
+
+  // The group waits for an hour at most, and the task for all that it asked.
+  throttle(bench.take("b", "~task/2"), 7'200'000);
+  BOOST_TEST(bench.take("c", "~task/3").text.contains("can start in 3600 s"));
+  BOOST_TEST(bench.put_json("a", "~task/group/g", kResumeReport).changed);
+  BOOST_TEST(!bench.starts("2"));
+  const ClaimResult last = bench.take("b", "~task/3");
+  BOOST_TEST(bench.put_json("a", "~task/group/g", kPauseReport).changed);
+  throttle(last, 1'000);
+  bench.pass(2'000);
+  BOOST_TEST(!bench.starts("3"));
+}
+
+BOOST_AUTO_TEST_CASE(beside_a_node_that_knows_no_settings_a_throttled_task_waits_alone) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.older_nodes.for_settings = "n1";
+  TaskBench bench(options);
+  for (const Outcome& refused :
+       {bench.put_json("a", "~task/group/g", R"({"state":"paused","for_ms":5})"),
+        bench.put_json("a", "~task/group/g", R"({"state":"limited","concurrency":1})"),
+        bench.put_json("a", "~task/schedule/s", R"({"state":"added","schedule":{"every":1000}})")})
+    BOOST_TEST(refused.text.contains("node 'n1' is too old"));
+  BOOST_TEST(bench.put_json("a", "~task/group/other", kPauseReport).changed);
+  for (const char* id : {"1", "2"}) bench.add(id, R"(,"group":"g")");
+  BOOST_TEST(bench.report("b", bench.take("b", "~task/1"), R"({"state":"failed","throttled":true})")
+                 .changed);
+  BOOST_TEST((!bench.starts("1") && bench.starts("2")));
+}
+
 BOOST_AUTO_TEST_CASE(only_its_owner_changes_a_task_and_only_while_it_waits) {
   TaskBench bench;
   bench.add("t", R"(,"delay_ms":60000)");
@@ -110,7 +212,7 @@ BOOST_AUTO_TEST_CASE(setting_the_clock_neither_shortens_nor_lengthens_a_window) 
 
 BOOST_AUTO_TEST_CASE(the_first_use_of_the_newer_format_is_refused_beside_an_older_node) {
   CoordinatorOptions options = CoreBench::defaults();
-  options.older_node = "n1";
+  options.older_nodes = {"n1", "n1"};
   TaskBench bench(options);
   for (const Outcome& refused :
        {bench.put_json("a", "~task/group/g", kPauseReport),
@@ -120,7 +222,7 @@ BOOST_AUTO_TEST_CASE(the_first_use_of_the_newer_format_is_refused_beside_an_olde
   bench.add("plain");
   bench.feed(Measured{});
   bench.add("t:1");
-  bench.feed(Measured{.counters = {}, .older_node = "n1"});
+  bench.feed(Measured{.counters = {}, .older_nodes = {"n1", "n1"}});
   bench.add("t:2");
 }
 

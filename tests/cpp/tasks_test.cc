@@ -7,6 +7,7 @@
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
+#include <waggle/schedules.h>
 #include <waggle/tasks.h>
 
 #include "tests/cpp/scratch.h"
@@ -50,6 +51,32 @@ BOOST_AUTO_TEST_CASE(a_schedule_adds_its_task_under_an_id_of_its_own) {
   BOOST_TEST((held.id.starts_with("poll-") && held.title == "fetch" && held.body_json == "[1]"));
   config.schedules[0].task = TaskDraft{.title = "fetch", .id = "mine"};
   BOOST_TEST(!StateSynchronizer::open(config).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(a_schedule_and_its_group_are_changed_while_the_swarm_runs) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  TaskBoard board(*ada);
+  ScheduleBoard schedules(*ada);
+  BOOST_TEST(schedules
+                 .add({.name = "ask",
+                       .cron = "@yearly",
+                       .task = TaskDraft{.title = "ask", .retries = 0, .group = "api"}})
+                 .has_value());
+  BOOST_TEST((schedules.pause("ask") && schedules.resume("ask") && schedules.run("ask")));
+  BOOST_TEST((schedules.run("ask").error().code == StatusCode::kConflict));
+  BOOST_TEST(board.limit("api", {.rates = {"60/m"}, .concurrency = 4}).has_value());
+  const TaskOutcome outcome = take(board.run_next([](const HeldTask&, const std::stop_token&) {
+    return std::unexpected(WorkFailure{
+        .why = "429", .throttled = true, .retry_after = take(parse_retry_after("600"))});
+  }));
+  BOOST_TEST(name_of(outcome) == "throttled");
+  const TaskGroupView group = take(board.groups()).at("api");
+  BOOST_TEST((group.throttled && group.concurrency == 4U && group.rates.at(0) == "60/m"));
+  BOOST_TEST(board.claim().error().text.contains("is throttled"));
+  BOOST_TEST(board.pause_for("api", milliseconds(50)).has_value());
+  BOOST_TEST(take(board.claim({.wait = kPatience})).attempt == 1U);
+  BOOST_TEST((schedules.remove("ask") && !schedules.remove("ask")));
 }
 
 BOOST_AUTO_TEST_CASE(a_task_is_added_claimed_and_done_with_its_effect) {

@@ -1,5 +1,5 @@
-// Task documents, reports, rates, the outcomes in a grant, the filters of listings, and cron
-// expressions.
+// Task documents, reports, rates, the outcomes in a grant, the filters of listings, the settings
+// of groups, schedules, cron expressions and the delays of retries.
 
 #include <cstddef>
 #include <cstdint>
@@ -7,9 +7,12 @@
 
 #include "base/check.h"
 #include "coordinator/schedules/cron.h"
+#include "coordinator/schedules/schedule_document.h"
+#include "features/tasks/group_settings.h"
 #include "features/tasks/rate.h"
 #include "features/tasks/task.h"
 #include "features/tasks/task_filter.h"
+#include "ops/timestamp.h"
 #include "tests/fuzz/target.h"
 
 namespace waggle::fuzz_tasks {
@@ -17,8 +20,28 @@ namespace {
 
 constexpr const char* kDocument = R"({"title":"t","after":["a"],"always":true,"needs":["gpu"]})";
 
+void try_settings(std::string_view input) {
+  constexpr Instant kNow{1'000};
+  (void)recover_group(input, kNow, 5'000);
+  if (const auto settings = change_group({}, input, kNow))
+    WAGGLE_CHECK(
+        recover_group(to_json(*settings, AgentId("a"), kNow, 5'000), kNow, 5'000).value() ==
+        *settings);
+  WAGGLE_CHECK(cli::parse_delay(input, 5'000).value_or(0) >= 0);
+  const auto normal = [](const Json& document) {
+    const auto read = read_schedule_document("s", SwarmId("s"), *document.object());
+    return read ? check_schedule(*read) : read;
+  };
+  if (const Result<Json> given = parse_json_document(input); given && given->object() != nullptr)
+    if (const Result<Schedule> schedule = normal(*given)) {
+      const Json stored = schedule_document(*schedule);
+      WAGGLE_CHECK(schedule_document(normal(stored).value()).canonical() == stored.canonical());
+    }
+}
+
 void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
+  try_settings(input);
   (void)dependency_outcomes(input);
   (void)read_task_report(input);
   if (const Result<Rate> rate = parse_rate(input))
@@ -42,6 +65,11 @@ void try_input(const std::uint8_t* data, std::size_t size) {
 
 testing::Seeds seeds() {
   return {{"seed_task", kDocument},
+          {"seed_limit", R"({"state":"limited","rates":["1/s","9/h"],"concurrency":2})"},
+          {"seed_pause", R"({"state":"paused","for_ms":5,"until":9,"at":1})"},
+          {"seed_schedule", R"({"cron":"CRON_TZ=Asia/Tokyo 0 9 * * *","task":{"title":"t"}})"},
+          {"seed_round", R"({"every":50,"keys":["a*"],"priority":"high"})"},
+          {"seed_date", R"(Sun, 06 Nov 1994 08:49:37 GMT)"},
           {"seed_rate", "500/15m"},
           {"seed_change", R"({"state":"open","priority":1,"delay_ms":5})"},
           {"seed_cron", "*/15 2,22-1 1-28/3 mar-oct sun,7"},

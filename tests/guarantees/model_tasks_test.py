@@ -17,7 +17,8 @@ STEPS = 150
 NAMES = ("ada", "eve")
 WEIGHTS = {"task_add": 6, "task_claim": 10, "task_done": 3, "task_fail": 8, "claim_release": 1,
            "task_cancel": 2, "task_retry": 1, "task_retry_all": 1, "task_show": 1, "task_list": 2,
-           "task_change": 2, "task_pause": 1, "task_resume": 1, "task_groups": 1}
+           "task_change": 2, "task_pause": 1, "task_resume": 1, "task_groups": 1, "task_limit": 1,
+           "task_counts": 1, "task_cancel_all": 0.3}
 
 
 def draw_call(draw: random.Random, op: str, actor: str, queue: Queue) -> Fields | None:
@@ -40,7 +41,8 @@ def draw_call(draw: random.Random, op: str, actor: str, queue: Queue) -> Fields 
         case "task_done" if held:  # a long result is detached
             return {"task_id": draw.choice(held), "result": "x" * draw.choice([1, 1_100])}
         case "task_fail" if held:
-            return {"task_id": draw.choice(held)}
+            throttled = {"throttled": True, "retry_after": "3000"} if draw.random() < 0.15 else {}
+            return {"task_id": draw.choice(held), **throttled}
         case "claim_release" if running:
             return {"pattern": "~task/" + draw.choice(running)}
         case "task_cancel" if recent:
@@ -52,7 +54,12 @@ def draw_call(draw: random.Random, op: str, actor: str, queue: Queue) -> Fields 
             return {"task_id": draw.choice(recent), **draw.choice(changes)}
         case "task_pause" | "task_resume":
             return {"group": "g"}
-        case "task_groups":
+        case "task_limit":
+            limits: list[Fields] = [{"clear": True}, {"concurrency": 2}]
+            return {"group": "g", **draw.choice(limits)}
+        case "task_cancel_all":
+            return {"title": "red", "dependents": True}
+        case "task_groups" | "task_counts":
             return {}
         case "task_retry_all":
             return filters

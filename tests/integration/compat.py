@@ -488,6 +488,30 @@ class Compat(program.Case):
             self.serve("--data", "back")
             self.assertIn("done", self.out("task", "show", "t"))
 
+    def test_an_older_program_refuses_format_7_and_works_beside_its_settings(self):
+        with run_by(OTHER):
+            if "limit" in self.waggle("task", "--help").stdout.split():
+                self.skipTest("the other program has the limits of groups")
+        serve = self.serve()
+        self.out("task", "limit", "g", "--concurrency", 1)
+        for number in range(65):
+            self.out("schedule", "add", f"s{number}", "--task", "t", "--cron", "@yearly")
+        self.out("schedule", "run", "s0")
+        self.join(OTHER, "guest")
+        with run_by(OTHER):
+            self.assertIn("at most 64", self.waggle("schedule", "ls").stderr)
+            self.assertEqual(len(self.json("task", "ls")["tasks"]), 1)
+            self.out("task", "run", "--", "true")
+        self.out("clear", "--yes")
+        self.kill(serve)
+        self.out("snapshot", "save", "after", "--store", "coordinator")
+        with run_by(OTHER):
+            refused = self.waggle("serve", "--listen", self.endpoint, "--data", "coordinator",
+                                  coordinator=False)
+            self.assertIn("format 7", refused.stderr)
+            self.out("snapshot", "restore", "after", "--store", "back")
+            self.serve("--data", "back")
+
     def test_this_program_takes_over_stores_of_the_other(self):
         self.new_program_takes_over(OTHER, THIS)
 

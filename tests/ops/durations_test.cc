@@ -2,8 +2,23 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "ops/timestamp.h"
+
 namespace waggle::cli {
 namespace {
+
+BOOST_AUTO_TEST_CASE(a_delay_can_be_a_retry_after_header_as_it_arrives) {
+  constexpr std::int64_t kNow = 784'111'657'000;  // two minutes before these dates
+  for (const char* text :
+       {"120", " 120\r\n", "120.0", "2m", "Sun, 06 Nov 1994 08:49:37 GMT",
+        "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "1994-11-06T08:49:37Z"})
+    BOOST_TEST(parse_delay(text, kNow).value_or(-1) == 120'000, text);
+  BOOST_TEST(parse_delay("Sun, 06 Nov 1994 08:49:37 GMT", 2 * kNow).value() == 0);
+  for (const char* text :
+       {"", "-1", "soon", "1.2.3", "120, 60", "Sun, 06 Nov 1994", "Sun, 06 Nov 1994 08:49:37 PST",
+        "Sun, 06 Nov 1994 08:49:37 GMT| and more"})
+    BOOST_TEST(!parse_delay(text, kNow).has_value(), text);
+}
 
 BOOST_AUTO_TEST_CASE(a_duration_needs_a_number_and_a_unit) {
   BOOST_TEST(*parse_duration("250ms") == 250);

@@ -29,6 +29,43 @@ await scenario("workers run at once, and wait for what they make ready", async (
     await assert.rejects(ada.work(assert.fail, wrong), waggle.Rejected);
 });
 
+await scenario("a throttled task is free, and its delay is kept or named", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const failWith = async (error, retryAfter, options) => {
+    const { id } = await ada.taskAdd("ask", { backoff: "1h", ...options });
+    const work = (task) => {
+      task.retryAfter = retryAfter;
+      throw error;
+    };
+    const outcomes = await ada.work(work, { of: id });
+    return { outcomes, task: await ada.taskShow(id), said: swarm.errors.splice(0).join("\n") };
+  };
+  assert.equal((await failWith(new Error("429"), "120")).task.retry_after_ms, 120_000);
+  const date = new Date(Date.now() + 600_000);
+  for (const delay of ["600", 600_000, date, date.toUTCString()]) {
+    const { outcomes, task, said } = await failWith(new waggle.Throttled(delay));
+    assert.deepEqual([outcomes, task.attempts, said], [{ throttled: 1 }, undefined, ""]);
+    assert(task.retry_after_ms > 400_000 && task.retry_after_ms <= 600_000);
+  }
+  const unclear = await failWith(new waggle.Throttled("soon"));
+  assert.deepEqual(unclear.outcomes, { throttled: 1 });
+  for (const text of [unclear.said, unclear.task.failures[0].why])
+    assert.match(text, /not a delay/);
+  const { said } = await failWith(new waggle.Throttled(null), undefined, { group: "api" });
+  assert.match(said, /work\(\) returns, but tasks are held back/);
+});
+
+await scenario("a draining worker is listed as such", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("ask");
+  const stop = new AbortController();
+  const work = async () => {
+    stop.abort();
+    await until(async () => (await ada.taskWorkers()).workers[0].state === "draining");
+  };
+  assert.deepEqual(await ada.work(work, { signal: stop.signal, grace: "1h" }), { done: 1 });
+});
+
 await scenario("short tasks run in order, and a long one keeps none from others", async (swarm) => {
   const [ada, bob] = [await swarm.agent("ada"), await swarm.agent("bob")];
   const ids = Array.from({ length: 60 }, (_, number) => `t${100 + number}`);

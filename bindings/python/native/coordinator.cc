@@ -11,7 +11,7 @@
 #include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
-#include "coordinator/schedules/scheduler.h"
+#include "coordinator/schedules/schedule_document.h"
 #include "features/realtime/checks.h"
 #include "ops/repeated_offers.h"
 #include "ops/value_json.h"
@@ -35,33 +35,15 @@ Policy parse_policy(const Arguments& rule) {
   return policy;
 }
 
-Schedule parse_schedule(const Json::Object& given) {
+Schedule parse_schedule(Json::Object given) {
   const DocumentFields fields("schedule", given);
-  Schedule schedule;
+  std::string name;
   std::string swarm = "default";
-  std::string priority = "normal";
-  std::vector<std::string> keys;
-  for (const Status& read :
-       {fields.only({"name", "swarm", "keys", "every", "cron", "time_zone", "task", "overlap",
-                     "priority", "min_offers"}),
-        fields.read_text("name", limits::kIdBytes, schedule.name),
-        fields.read_text("swarm", limits::kIdBytes, swarm),
-        fields.read_names("keys", 1, limits::kScheduleKeys, check_key, keys),
-        fields.read_whole("every", 0, kLongestWait.count, schedule.every_millis),
-        fields.read_text("cron", limits::kKeyBytes, schedule.cron),
-        fields.read_text("time_zone", limits::kIdBytes, schedule.time_zone),
-        fields.read_flag("overlap", schedule.overlap),
-        fields.read_text("priority", limits::kIdBytes, priority),
-        fields.read_whole("min_offers", 0, limits::kSessions, schedule.min_offers)})
-    value_or_throw(read);
-  for (const Priority one : {Priority::kHigh, Priority::kCritical})
-    if (priority == to_text(one)) schedule.priority = one;
-  if (priority != to_text(schedule.priority))
-    throw CodedError(Code::kRejected, "schedule: `priority` must be normal, high or critical");
-  schedule.swarm = SwarmId(swarm);
-  schedule.keys = keys.empty() ? std::vector{Key("*")} : std::vector<Key>(keys.begin(), keys.end());
-  if (const Json* task = fields.find("task")) schedule.task = task->canonical();
-  return schedule;
+  value_or_throw(fields.read_text("name", limits::kIdBytes, name));
+  value_or_throw(fields.read_text("swarm", limits::kIdBytes, swarm));
+  given.erase("name");
+  given.erase("swarm");
+  return value_or_throw(read_schedule_document(name, SwarmId(swarm), given));
 }
 
 // `sources` has the agent and the base version of each offer, oldest first.

@@ -11,8 +11,8 @@ from .consensus import ConsensusManager, ConsensusResult
 from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
 from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, PermanentFailure,
-                     Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Timeout, Unavailable,
-                     UnknownId, Unsupported, WaggleError)
+                     Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Throttled, Timeout,
+                     Unavailable, UnknownId, Unsupported, WaggleError)
 from .interval import Interval
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
@@ -29,6 +29,6 @@ __all__ = [
     "Interval", "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected",
     "Reply", "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
     "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped",
-    "TaskTimeout", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",
+    "TaskTimeout", "Throttled", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",
     "register_encoder", "value_of",
 ]

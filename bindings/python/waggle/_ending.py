@@ -10,7 +10,7 @@ from typing import Any
 
 from ._session import failure_of
 from .claims import Task
-from .errors import PermanentFailure, Unavailable, WaggleError, error_from
+from .errors import PermanentFailure, Throttled, Unavailable, WaggleError, error_from
 from .values import make_call
 
 _STOP_OUTCOMES = {"cancelled": "cancelled", "deadline": "timed out", "lost": "lost",
@@ -28,7 +28,7 @@ class Ending:
         """
         self.outcome: str | None = None
         self._on_outcome = on_outcome
-        self.refusal: Exception | None = None  # why the result was not stored
+        self.refusal: Exception | None = None  # why the report was not stored, or not in full
         self.denied = False  # the worker may not report, so it must take no more tasks
         self.changed_at = time.monotonic()
         self._task = task
@@ -73,22 +73,32 @@ class Ending:
             self._fail(self.refusal, retry=not invalid and result.get("reason") != "too_large")
 
     def _fail(self, error: BaseException, *, retry: bool) -> None:
-        def briefly() -> None:
-            self._report("task_fail", "failed", self._report_refused, why=_describe(error)[:200],
-                         retry=retry)
+        """If the report is refused as invalid, it gives up as little of it as it must."""
+        throttled = isinstance(error, Throttled)
+        delay: object = self._task.retry_after if retry else None
+        if isinstance(error, Throttled) and error.retry_after is not None:
+            delay = error.retry_after
+        # An older coordinator knows no throttling, and a delay may not be understood.
+        fallbacks = [(False, delay), (throttled, None), (False, None)]
 
-        def refused(result: Mapping[str, Any]) -> None:
-            if result["code"] == "rejected":  # retry_after or the size is out of range
-                briefly()
-            else:
-                self._report_refused(result)
+        def send(throttled: bool, delay: object, refusal: str | None = None) -> None:
+            why = _describe(error) if not refusal else f"{_describe(error)[:200]} ({refusal})"
+            try:
+                self._report("task_fail", "throttled" if throttled else "failed",
+                             lambda result: refused(result, refusal),
+                             why=why, retry=retry, output=None if refusal else _traceback(error),
+                             retry_after=delay, throttled=throttled or None)
+            except (TypeError, ValueError, OverflowError) as invalid:
+                refused({"code": "rejected", "text": f'"retry_after": {invalid}'}, refusal)
 
-        try:
-            self._report("task_fail", "failed", refused, why=_describe(error), retry=retry,
-                         output=_traceback(error),
-                         retry_after=self._task.retry_after if retry else None)
-        except (TypeError, ValueError, OverflowError):  # retry_after is not a duration
-            briefly()
+        def refused(result: Mapping[str, Any], earlier: str | None) -> None:
+            if result["code"] != "rejected" or not fallbacks:
+                return self._report_refused(result)
+            if not earlier:
+                self.refusal = error_from(result)
+            send(*fallbacks.pop(0), earlier or str(self.refusal)[:300])
+
+        send(throttled, delay)
 
     def _report_refused(self, result: Mapping[str, Any]) -> None:
         if self._task._reported:
@@ -128,7 +138,7 @@ class Ending:
     def _send(self, op: str, arguments: dict[str, Any],
               answered: Callable[[Mapping[str, Any]], None]) -> None:
         defers = self._defers and op == "task_done"
-        call = make_call(op, dict(arguments, token=self._task.token), ["retry_after"], copy=defers)
+        call = make_call(op, dict(arguments, token=self._task.token), copy=defers)
         if defers:
             return self._session.deferred.add([call], lambda results: answered(results[0]))
         try:

@@ -1,6 +1,7 @@
 """The state of one call of work(). It never waits, so both kinds of agent can drive it."""
 
 import collections
+import contextlib
 import dataclasses
 import math
 import signal
@@ -15,8 +16,8 @@ from ._ending import Ending
 from ._interrupts import is_from_signal
 from ._session import Results, Session, log
 from .claims import Task
-from .errors import (Conflict, NotFound, PermanentFailure, Rejected, TaskStopped, Timeout,
-                     Unavailable, WaggleError)
+from .errors import (Conflict, NotFound, PermanentFailure, Rejected, TaskStopped, Throttled,
+                     Timeout, Unavailable, WaggleError)
 from .values import Call, Duration, checked, seconds
 
 STEP_SECONDS = 0.1  # the longest time between two steps
@@ -139,7 +140,7 @@ class Pool:
             self._error = self._error or error
             self.stop()
         attempt = self._running.get(task)
-        if error is not None and attempt and not task.stop_reason:
+        if error is not None and attempt and not (task.stop_reason or isinstance(error, Throttled)):
             log.warning("task '%s' failed", task.id, exc_info=error)
             if not isinstance(error, PermanentFailure):
                 attempt.failure = error, time.monotonic()
@@ -253,6 +254,12 @@ class Pool:
             if self._running:
                 log.warning("stopping; waiting for the tasks %s",
                             ", ".join(task.id for task in self._running))
+            if self._working and not self._stopping:
+                task = next(iter(self._working))
+                call = {"op": "claim_renew", "pattern": task.pattern, "token": task.token,
+                        "draining": True}
+                with contextlib.suppress(WaggleError):  # it only informs `why`
+                    self._session.submit([call], lambda _: None)
 
     def _fill_free_place(self) -> None:
         if self._batches.waiting:
@@ -310,6 +317,8 @@ class Pool:
         if isinstance(error, (NotFound, Conflict)):
             if self._claim_is_last:
                 self._claims_left = 0
+                if error.reply.get("held_back"):
+                    log.warning("work() returns, but %s", error)
         elif isinstance(error, (Timeout, Unavailable)):
             if not self._announced_outage:
                 log.warning("cannot get a task, retrying: %s", error)

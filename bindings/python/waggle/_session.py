@@ -326,7 +326,8 @@ class Session:
             replies = each_reply(results)
             for index, note in reports:
                 if index < len(replies) and replies[index].get("ok"):
-                    note(_OWN_REPORTS[calls[index]["op"]])
+                    call = calls[index]
+                    note("throttled" if call.get("throttled") else _OWN_REPORTS[call["op"]])
             on_results(results)
 
         return note_and_pass_on if reports else on_results

@@ -60,7 +60,8 @@ class Task(Claim):
         self.outcomes: dict[str, dict[str, str]] = grant.get("outcomes", {})  # with `always`
         self.attempt: int = grant["task"].get("attempts", 0) + 1
         self.traceparent: str | None = grant["task"].get("traceparent")
-        self.retry_after: Duration | None = None  # replaces the backoff if the work raises
+        # Replaces the backoff if the work raises. It can be the value of a Retry-After header.
+        self.retry_after: Duration | None = None
         self.result: Any = None
         self.writes: dict[str, Any] = {}
         self.stop_reason: StopReason | None = None  # set once the work should stop

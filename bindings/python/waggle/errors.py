@@ -1,6 +1,7 @@
 """Exceptions for the result codes of docs/reference/result-codes.md."""
 
 from collections.abc import Mapping
+from datetime import datetime, timedelta
 from typing import Any
 
 
@@ -42,6 +43,18 @@ class TaskStopped(Denied):
 
 class PermanentFailure(Exception):
     """Raise it from the work on a task to fail the task without a retry."""
+
+
+class Throttled(Exception):
+    """Raise it from the work on a task if a rate limit has refused that work.
+
+    The task goes back without using an attempt, and its group waits. `retry_after` is a duration, a
+    time, or the value of a Retry-After header. Without it, the wait is the task's backoff.
+    """
+
+    def __init__(self, retry_after: float | timedelta | datetime | str | None = None) -> None:
+        super().__init__(retry_after)
+        self.retry_after = retry_after
 
 
 class Stale(WaggleError):

@@ -383,12 +383,50 @@ class Operations(ABC, Generic[R]):
         """Ask all members for their state and resolve the differences."""
         return self._call("sync", locals(), "timeout")
 
+    @returns(replies.ScheduleWriteReply)
+    def schedule_add(
+        self, name: str, *, keys: Sequence[str] | None = None, every: Duration | None = None,
+        cron: str | None = None, time_zone: str | None = None, task: Any = None,
+        overlap: bool | None = None, priority: Literal["normal", "high", "critical"] | None = None,
+        min_offers: int | None = None,
+    ) -> R:
+        """Run a sync round or add a task periodically."""
+        return self._call("schedule_add", locals(), "every")
+
     @returns(replies.ScheduleListReply)
     def schedule_list(
         self,
     ) -> R:
         """List scheduled rounds and tasks with their last result and next run."""
         return self._call("schedule_list", locals())
+
+    @returns(replies.ScheduleWriteReply)
+    def schedule_remove(
+        self, name: str,
+    ) -> R:
+        """Remove a schedule that was added."""
+        return self._call("schedule_remove", locals())
+
+    @returns(replies.ScheduleWriteReply)
+    def schedule_pause(
+        self, name: str,
+    ) -> R:
+        """Skip a schedule's due times until it is resumed."""
+        return self._call("schedule_pause", locals())
+
+    @returns(replies.ScheduleWriteReply)
+    def schedule_resume(
+        self, name: str,
+    ) -> R:
+        """Resume a paused schedule."""
+        return self._call("schedule_resume", locals())
+
+    @returns(replies.ScheduleWriteReply)
+    def schedule_run(
+        self, name: str,
+    ) -> R:
+        """Run a schedule once now, besides its due times."""
+        return self._call("schedule_run", locals())
 
     @returns(replies.GrantReply)
     def claim(
@@ -403,6 +441,7 @@ class Operations(ABC, Generic[R]):
     def claim_renew(
         self, pattern: str | None = None, *, path: str | Sequence[str] | None = None,
         token: int | None = None, ttl: Duration | None = None, checkpoint: Any = None,
+        draining: bool | None = None,
     ) -> R:
         """Renew a claim."""
         return self._call("claim_renew", locals(), "ttl")
@@ -473,10 +512,11 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskWriteReply)
     def task_fail(
         self, task_id: str, why: str | None = None, *, token: int | None = None,
-        retry: bool | None = None, retry_after: Duration | None = None, output: str | None = None,
+        retry: bool | None = None, retry_after: datetime | Duration | None = None,
+        output: str | None = None, throttled: bool | None = None,
     ) -> R:
         """Report a failed attempt."""
-        return self._call("task_fail", locals(), "retry_after")
+        return self._call("task_fail", locals())
 
     @returns(replies.TaskWaitReply)
     def task_wait(
@@ -512,10 +552,10 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.TaskRetryAllReply)
     def task_retry_all(
-        self, of: str | None = None, *, title: str | None = None, why: str | None = None,
-        group: str | None = None, needs: str | None = None, by: str | None = None,
-        order: Literal["priority", "oldest", "newest"] | None = None, limit: int | None = None,
-        stage: Literal["dead"] | None = None,
+        self, search: str | None = None, *, of: str | None = None, title: str | None = None,
+        why: str | None = None, group: str | None = None, needs: str | None = None,
+        by: str | None = None, order: Literal["priority", "oldest", "newest"] | None = None,
+        limit: int | None = None, stage: Literal["dead"] | None = None,
     ) -> R:
         """Put all dead tasks that match the filters back in the queue."""
         return self._call("task_retry_all", locals())
@@ -530,10 +570,10 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.TaskGroupWriteReply)
     def task_pause(
-        self, group: str,
+        self, group: str, *, duration: Duration | None = None,
     ) -> R:
         """Start no more tasks of a group until it is resumed."""
-        return self._call("task_pause", locals())
+        return self._call("task_pause", locals(), "duration")
 
     @returns(replies.TaskGroupWriteReply)
     def task_resume(
@@ -542,11 +582,26 @@ class Operations(ABC, Generic[R]):
         """Resume a paused group."""
         return self._call("task_resume", locals())
 
+    @returns(replies.TaskGroupWriteReply)
+    def task_limit(
+        self, group: str, *, rate: str | Sequence[str] | None = None,
+        concurrency: int | None = None, clear: bool | None = None,
+    ) -> R:
+        """Set a group's limits, in place of those that its tasks state."""
+        return self._call("task_limit", locals())
+
+    @returns(replies.TaskWorkersReply)
+    def task_workers(
+        self, limit: int | None = None,
+    ) -> R:
+        """List the workers, with what each can do, holds and waits for."""
+        return self._call("task_workers", locals())
+
     @returns(replies.TaskGroupsReply)
     def task_groups(
         self, limit: int | None = None,
     ) -> R:
-        """List the groups that have open tasks or are paused."""
+        """List the groups that have open tasks, limits or a pause."""
         return self._call("task_groups", locals())
 
     @returns(replies.TaskWriteReply)
@@ -555,6 +610,17 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Cancel an open or dead task."""
         return self._call("task_cancel", locals())
+
+    @returns(replies.TaskCancelAllReply)
+    def task_cancel_all(
+        self, all: bool | None = None, *, stage: str | Sequence[str] | None = None,
+        of: str | None = None, title: str | None = None, why: str | None = None,
+        group: str | None = None, needs: str | None = None, by: str | None = None,
+        order: Literal["priority", "oldest", "newest"] | None = None, limit: int | None = None,
+        dependents: bool | None = None,
+    ) -> R:
+        """Cancel all open and dead tasks that match the filters."""
+        return self._call("task_cancel_all", locals())
 
     @returns(replies.SendReply)
     def message_send(
@@ -896,9 +962,17 @@ class Operations(ABC, Generic[R]):
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
         state: Literal["active", "ready", "held", "waits", "later", "dead", "ended"] | None = None,
         search: str | None = None, order: Literal["oldest", "newest"] | None = None,
+        group: str | None = None,
     ) -> R:
         """List a page of tasks, without their bodies."""
         return self._call("task_page", locals())
+
+    @returns(replies.TaskCountsReply)
+    def task_counts(
+        self, group: str | None = None,
+    ) -> R:
+        """Count the open and dead tasks by stage."""
+        return self._call("task_counts", locals())
 
     @returns(replies.TaskLinksReply)
     def task_links(

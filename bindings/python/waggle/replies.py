@@ -750,6 +750,56 @@ class SyncReply(Reply):
         return super().__getitem__(name)
 
 
+class ScheduleWriteReply(Reply):
+    """The result of changing or running a schedule."""
+
+    ok: bool
+    code: Code
+    level: Level
+    revision: int
+    changed: bool
+    reason: str
+    text: str
+    key: str
+    conflict: str
+    committed: KeyRecord
+    parked: str
+    returned: RegisterValue
+    incarnation: str
+    seq: int
+    merged: bool
+    returned_key: str
+
+    @overload
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["code"]) -> Code: ...
+
+    @overload
+    def __getitem__(self, name: Literal["level"]) -> Level: ...
+
+    @overload
+    def __getitem__(self, name: Literal["revision", "seq"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal[
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key"
+    ]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["committed"]) -> KeyRecord: ...
+
+    @overload
+    def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
 class Schedule(TypedDict):
     """A periodic sync round or a recurring task."""
 
@@ -759,10 +809,14 @@ class Schedule(TypedDict):
     every_ms: int
     cron: str | None
     time_zone: str | None
+    time_zone_version: str | None
     task_title: str | None
     overlap: bool
     priority: Literal["normal", "high", "critical"]
     min_offers: int
+    source: Literal["configuration", "added"]
+    paused: bool
+    stalled: bool
     running: bool
     runs: int
     last_run: str | None
@@ -775,9 +829,13 @@ class ScheduleListReply(Reply):
     """The periodic sync rounds and recurring tasks."""
 
     schedules: list[Schedule]
+    text: str
 
     @overload
     def __getitem__(self, name: Literal["schedules"]) -> list[Schedule]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["text"]) -> str: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -793,6 +851,7 @@ class TaskFailure(TypedDict):
     at: int
     why: str
     output: NotRequired[str]
+    throttled: NotRequired[bool]
 
 
 class TaskRecord(TypedDict):
@@ -843,13 +902,14 @@ class GrantReply(Reply):
     task_id: str
     task: TaskRecord
     cause: ClaimEndCause
+    held_back: bool
     granted: bool
 
     @overload
     def __getitem__(self, name: Literal["pattern", "reason", "text", "task_id"]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["ok", "granted"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "held_back", "granted"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -887,12 +947,13 @@ class ClaimReply(Reply):
     task_id: str
     task: TaskRecord
     cause: ClaimEndCause
+    held_back: bool
 
     @overload
     def __getitem__(self, name: Literal["pattern", "reason", "text", "task_id"]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["ok"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "held_back"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -1062,6 +1123,7 @@ class TaskGrantReply(Reply):
     task_id: str
     task: TaskRecord
     cause: ClaimEndCause
+    held_back: bool
     granted: bool
     attempt: int
     outcomes: dict[str, DependencyOutcome]
@@ -1073,7 +1135,7 @@ class TaskGrantReply(Reply):
     def __getitem__(self, name: Literal["pattern", "reason", "text", "task_id"]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["ok", "granted"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "held_back", "granted"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -1286,7 +1348,7 @@ class TaskRetryAllReply(Reply):
 
 
 class TaskGroupWriteReply(Reply):
-    """The result of pausing or resuming a group."""
+    """The result of pausing, resuming or limiting a group."""
 
     ok: bool
     code: Code
@@ -1335,6 +1397,33 @@ class TaskGroupWriteReply(Reply):
         return super().__getitem__(name)
 
 
+class TaskWorker(TypedDict):
+    """A process that holds tasks or asks for them."""
+
+    worker: str
+    state: Literal["busy", "waiting", "idle", "draining", "lost"]
+    can: list[str]
+    of: list[str]
+    waits: bool
+    holds: list[str]
+    held_count: int
+
+
+class TaskWorkersReply(Reply):
+    """The workers."""
+
+    workers: list[TaskWorker]
+
+    @overload
+    def __getitem__(self, name: Literal["workers"]) -> list[TaskWorker]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
 class TaskGroup(TypedDict):
     """A group of tasks."""
 
@@ -1344,6 +1433,7 @@ class TaskGroup(TypedDict):
     waiting: int
     concurrency: NotRequired[int]
     rates: list[str]
+    limited: NotRequired[bool]
     next_start_at: NotRequired[int]
 
 
@@ -1354,6 +1444,21 @@ class TaskGroupsReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["groups"]) -> list[TaskGroup]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskCancelAllReply(Reply):
+    """The tasks that were cancelled."""
+
+    cancelled: list[str]
+
+    @overload
+    def __getitem__(self, name: Literal["cancelled"]) -> list[str]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2367,10 +2472,10 @@ class SwarmSummaryReply(Reply):
 
 FindingCause: TypeAlias = Literal[
     "deadlock", "crashed_worker", "frozen_worker", "dead_dependency", "missing_capability",
-    "no_worker", "full_group", "parked_conflict", "missing_voters", "missing_offers",
-    "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait", "limit_reached",
-    "stalled_holder", "refused_requests", "failing_task", "delayed_task", "missing_reply",
-    "standstill", "failing_rounds", "unapplied_proposal", "paused_group"
+    "no_worker", "starved_task", "full_group", "parked_conflict", "missing_voters",
+    "missing_offers", "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait",
+    "limit_reached", "stalled_holder", "refused_requests", "failing_task", "delayed_task",
+    "missing_reply", "standstill", "failing_rounds", "unapplied_proposal", "paused_group"
 ]
 
 
@@ -2615,6 +2720,25 @@ class TaskPageReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["next"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskCountsReply(Reply):
+    """The number of tasks in each stage."""
+
+    waits: int
+    ready: int
+    held: int
+    later: int
+    dead: int
+
+    @overload
+    def __getitem__(self, name: Literal["waits", "ready", "held", "later", "dead"]) -> int: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

@@ -33,8 +33,8 @@ _SETTINGS = frozenset({"privacy", "timetable", "coalesce"})
 _FAILURE_TEXTS = frozenset({"why", "output"})
 _KEYWORDS = frozenset(name + "_" for name in keyword.kwlist)
 # The arguments that _convert_arguments() picks by name.
-_CONVERTED = frozenset({"entries", "not_before", *_LIST_ARGUMENTS, *_TIMESTAMPS, *_SETTINGS,
-                        *_FAILURE_TEXTS, *_KEYWORDS})
+_CONVERTED = frozenset({"entries", "not_before", "retry_after", *_LIST_ARGUMENTS, *_TIMESTAMPS,
+                        *_SETTINGS, *_FAILURE_TEXTS, *_KEYWORDS})
 _IMMUTABLE = frozenset({str, int, float, bool})
 _REGISTER_BYTES = 1 << 20
 
@@ -136,7 +136,7 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]
         elif name == "entries":
             call[name] = [make_call(entry.get("op"), dict(entry), ["ttl"]) for entry in call[name]]
-        elif name == "not_before":
+        elif name in ("not_before", "retry_after"):
             call[name] = _start_time(call[name])
         elif name in _SETTINGS or (name in _TIMESTAMPS and str(op).startswith("presence_")):
             call[name] = _with_times_as_text(call[name], name)

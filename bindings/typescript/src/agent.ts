@@ -157,10 +157,10 @@ export class Agent extends Client {
     name: Name,
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]> {
-    const outcome = OWN_REPORTS[name];
-    const { pattern, task_id, token } = (args ?? {}) as Partial<
-      Arguments["claim_release"] & Arguments["task_done"]
+    const { pattern, task_id, token, throttled } = (args ?? {}) as Partial<
+      Arguments["claim_release"] & Arguments["task_fail"]
     >;
+    const outcome = throttled ? "throttled" : OWN_REPORTS[name];
     // A new membership does not know the token of an earlier task.
     const lease =
       (outcome || name === "claim_renew") && this.openTasks.get(pattern ?? `~task/${task_id}`);
@@ -249,15 +249,22 @@ export class Agent extends Client {
     const claim = (time: number, most: number) => batches.next(time, most);
     const attempt = async (lease: TaskLease, completing: () => void) => {
       const timed = (task: Task<Body>) => batches.run(lease, task, work);
-      const ending = await this.attempt(lease, timed, { supervisor, completing });
+      const { pattern, token } = lease.grant;
+      const announce = () => {
+        // It only informs `why`.
+        if (!supervisor.working.signal.aborted)
+          this.claimRenew(pattern, { token, draining: true }).catch(ignore);
+      };
+      const unwatch = onAbort(stop, announce);
+      const ending = await this.attempt(lease, timed, { supervisor, completing }).finally(unwatch);
       if ("error" in ending && ["failed", "unknown"].includes(ending.outcome)) report(ending.error);
       return ending.outcome;
     };
     const worker = { stop: (name: string) => supervisor.onSignal(name), close: () => this.close() };
     try {
       const run = () =>
-        runPool(claim, attempt, limits, stop.signal, () => this.hasMissedTask()).finally(() =>
-          batches.returnWaiting(),
+        runPool(claim, attempt, limits, stop.signal, () => this.hasMissedTask(), report).finally(
+          () => batches.returnWaiting(),
         );
       const outcomes = await stoppingOnSignals(worker, run);
       if (closed.aborted && !(closed.reason instanceof Closed)) throw closed.reason;

@@ -8,16 +8,17 @@ import {
   NotFound,
   PermanentFailure,
   Rejected,
+  Throttled,
   Timeout,
   WaggleError,
 } from "./errors.js";
 import type { Operations } from "./generated/operations.js";
 import type { Replies } from "./generated/types.js";
 import type { Supervisor } from "./supervisor.js";
-import { type Duration, type Input, keyedValues, valueOf } from "./values.js";
+import { type Input, keyedValues, valueOf } from "./values.js";
 
 export type Outcome =
-  "done" | "failed" | "cancelled" | "timed out" | "lost" | "given back" | "unknown";
+  "done" | "failed" | "throttled" | "cancelled" | "timed out" | "lost" | "given back" | "unknown";
 
 export type Ending<T> = { outcome: Outcome } & ({ result: T } | { error: unknown });
 
@@ -89,7 +90,10 @@ export class Attempt {
     } catch (error) {
       const retry = !(error instanceof PermanentFailure);
       const excused = task
-        ? retry && !scope.aborted && (await supervisor?.excusesFailure())
+        ? retry &&
+          !(error instanceof Throttled) &&
+          !scope.aborted &&
+          (await supervisor?.excusesFailure())
         : scope.aborted || isTemporary(error);
       const counts = !excused && !this.lease.lost.aborted && !interrupted?.aborted;
       const ended = counts ? this.fail(error, retry, task?.retryAfter) : this.release();
@@ -173,22 +177,36 @@ export class Attempt {
     return shown?.reported_under === this.grant.token;
   }
 
-  private async fail(error: unknown, retry: boolean, delay?: Duration): Promise<Outcome> {
+  /** If the report is refused as invalid, it gives up as little of it as it must. */
+  private async fail(error: unknown, retry: boolean, given?: Task["retryAfter"]): Promise<Outcome> {
     const own = await this.lease.ownReport;
     if (own) return own;
     const { task_id: id, token } = this.grant;
-    const { why, output } = describe(error);
-    const report = { token, why, output, retry, retry_after: retry ? delay : undefined };
-    const brief = { token, why: why.slice(0, BRIEF_LENGTH), retry };
-    const send = (fields: typeof brief) =>
-      this.persist((signal) => this.agent.taskFail(id, { ...fields, signal }));
+    const throttled = error instanceof Throttled || undefined;
+    const asked = (error instanceof Throttled ? error.retryAfter : undefined) ?? given ?? undefined;
+    const delay = retry ? asked : undefined;
+    // An older coordinator knows no throttling, and a delay may not be understood.
+    const fallbacks = [{ retry_after: delay }, { throttled }, {}];
+    let wait: { throttled?: true; retry_after?: typeof delay } = { throttled, retry_after: delay };
+    let text: { why: string; output?: string } = describe(error);
+    const outcome = () => (wait.throttled ? "throttled" : "failed");
     try {
-      await send(report).catch((refusal) => {
-        if (!(refusal instanceof Rejected)) throw refusal;
-        // The delay or the size is out of range.
-        return send(brief);
-      });
-      return "failed";
+      for (;;) {
+        try {
+          await this.persist((signal) =>
+            this.agent.taskFail(id, { token, retry, ...text, ...wait, signal }),
+          );
+          return outcome();
+        } catch (refusal) {
+          const next = fallbacks.shift();
+          if (!(refusal instanceof Rejected) || !next) throw refusal;
+          wait = next;
+          if (!("output" in text)) continue;
+          const reason = refusal.message.slice(0, BRIEF_LENGTH);
+          text = { why: `${text.why.slice(0, BRIEF_LENGTH)} (${reason})` };
+          this.options.report(new Rejected(`task '${id}': ${refusal.message}`, refusal.reply));
+        }
+      }
     } catch (refusal) {
       if (isTemporary(refusal)) return "unknown";
       if (refusal instanceof Denied && !NOT_HELD.includes(refusal.reason ?? "")) {
@@ -196,7 +214,7 @@ export class Attempt {
         await this.release();
         return "unknown";
       }
-      return (await this.wasReported()) ? "failed" : this.release(refusal);
+      return (await this.wasReported()) ? outcome() : this.release(refusal);
     }
   }
 

@@ -36,8 +36,8 @@ export interface Task<Body = Json> extends Claim {
   readonly traceparent: string | undefined;
   /** JSON values by key. They are committed together with the result. */
   writes: Record<string, Input>;
-  /** Replaces the task's backoff if the work throws. */
-  retryAfter?: Duration;
+  /** Replaces the task's backoff if the work throws. It can be the value of a Retry-After header. */
+  retryAfter?: Duration | string | null;
 }
 
 type Cause = "cancelled" | "deadline" | "lost";

@@ -48,6 +48,19 @@ export class PermanentFailure extends Error {
   override readonly name = "PermanentFailure";
 }
 
+/**
+ * Throw it from the work on a task if a rate limit has refused that work. The task goes back
+ * without using an attempt, and its group waits. `retryAfter` is a duration, a time, or the value of
+ * a Retry-After header. Without it, the wait is the task's backoff.
+ */
+export class Throttled extends Error {
+  override readonly name = "Throttled";
+
+  constructor(readonly retryAfter?: number | string | Date | null) {
+    super(String(retryAfter ?? ""));
+  }
+}
+
 /** The cursor or revision is outside the coordinator's history. */
 export class Stale extends WaggleError {
   protected static override readonly defaultCode = "stale";

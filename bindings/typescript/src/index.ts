@@ -30,6 +30,7 @@ export {
   Rejected,
   RoundFailed,
   Stale,
+  Throttled,
   Timeout,
   Unavailable,
   Unsupported,

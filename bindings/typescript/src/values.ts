@@ -73,7 +73,8 @@ function convert(args: object, durations: readonly string[]): object {
     if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
     if (typeof value === "number" && (name === "amount" || (name === "value" && isCounter)))
       return [name, withoutRoundingError(value)];
-    if (name === "not_before" && typeof value === "number") return [name, durationText(value)];
+    if ((name === "not_before" || name === "retry_after") && typeof value === "number")
+      return [name, durationText(value)];
     if (name === "privacy" || name === "timetable" || name === "coalesce")
       return [name, withDurationsAsText(parseJson(toJson(value)))];
     if (name === "entries" && Array.isArray(value))

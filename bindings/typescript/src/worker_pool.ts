@@ -2,7 +2,7 @@
 
 import type { Outcome } from "./attempt.js";
 import { backOff, pause } from "./cancellation.js";
-import { Conflict, isTemporary, NotFound, Rejected } from "./errors.js";
+import { Conflict, isTemporary, NotFound, Rejected, WaggleError } from "./errors.js";
 
 export type Outcomes = Partial<Record<Outcome, number>>;
 
@@ -24,6 +24,7 @@ export async function runPool<Grant>(
   { workers, count, batch, wait: idleLimit }: PoolLimits,
   stop: AbortSignal,
   expectsTask?: () => Promise<boolean>,
+  warn?: (warning: WaggleError) => void,
 ): Promise<Outcomes> {
   for (const [name, number] of Object.entries({ workers, count, batch }))
     if (!(number >= 1 && Math.floor(number) === number))
@@ -82,7 +83,11 @@ export async function runPool<Grant>(
         else if (idle && wait <= LONGEST_WAIT) {
           const wasExpected = expected; // it may have become ready since the request
           expected = (await expectsTask?.()) ?? false;
-          if (!expected && !wasExpected) break;
+          if (!expected && !wasExpected) {
+            if (error.reply.held_back)
+              warn?.(new WaggleError(`work() returns, but ${error.message}`, error.reply));
+            break;
+          }
           claimAt = performance.now() + FREE_ENDING_PAUSE;
         }
       }

@@ -67,6 +67,9 @@ Schedule: A periodic sync round or a recurring task
   overlap boolean: Whether it adds a task while an earlier one is open
   priority 'normal'|'high'|'critical': Priority of its rounds
   min_offers integer: Number of offers that a round waits for
+  source 'configuration'|'added': Where it is defined
+  paused boolean: Whether it skips its due times until it is resumed
+  stalled boolean: Whether it skips them for a task that has been open for an hour or more
   running boolean: Whether a round is in progress
   runs integer: Number of completed runs
   last_run string|null: Timestamp of the last run
@@ -77,6 +80,11 @@ Schedule: A periodic sync round or a recurring task
 ScheduleListReply: The periodic sync rounds and recurring tasks
   @reply result schedule_list
   schedules Schedule[]: The schedules
+  text? string: Says so if there are over 1,000, and those of other swarms are left out
+
+ScheduleWriteReply: The result of changing or running a schedule
+  @reply settled schedule_add schedule_remove schedule_pause schedule_resume schedule_run
+  ...WriteReply
 
 ClaimReply: The result of changing a claim
   @reply claim_renewed claim_renew
@@ -93,6 +101,7 @@ ClaimReply: The result of changing a claim
   task_id? string: Id of the task, if the claim is on one
   task? TaskRecord: That task
   cause? ClaimEndCause: Why the token is no longer valid
+  held_back? boolean: True if tasks are ready, and `text` says why this worker got none
 
 GrantReply: A granted claim
   @reply claimed claim presence_claim
@@ -152,6 +161,7 @@ TaskFailure: A failed attempt at a task
   at integer: When it failed, in Unix milliseconds
   why string: The reported reason
   output? string: The end of the work's output; only the last failure has it
+  throttled? boolean: True if the worker was throttled, which used no attempt
 
 TaskRecord: A task as it is stored
   title string: Short description
@@ -166,7 +176,7 @@ TaskRecord: A task as it is stored
   not_before? integer: Earliest start, in Unix milliseconds
   group? string: Group that shares a concurrency or rate limit
   concurrency? integer: Number of the group's tasks that may run at once; 10000 if it gave only a rate
-  rate? string: Most starts in the group per time, such as `60/m`
+  rate? string: Most starts in the group per time, such as `60/m`; stated, or kept from its group
   traceparent? string: W3C trace context of whoever added it
   by string: Agent that added it
   added_at integer: When it was added, in Unix milliseconds
@@ -196,19 +206,45 @@ TaskListReply: Tasks, by default the most urgent first
 
 TaskGroup: A group of tasks
   group string: Its name
-  state 'paused'|'throttled'|'full'|'open': The first that applies; `throttled` is by a rate
+  state 'paused'|'throttled'|'full'|'open': The first that applies; `throttled` is by a rate or a worker's report
   running integer: Tasks that are held, or are being stopped
   waiting integer: Its other open tasks
   concurrency? integer: Number of tasks that may run at once
   rates string[]: Its rate limits
-  next_start_at? integer: When it stops being throttled, in Unix milliseconds
+  limited? boolean: True if `task_limit` has set limits
+  next_start_at? integer: When its pause or throttling ends, in Unix milliseconds
 
 TaskGroupsReply: Groups, by name
   @reply result task_groups
   groups TaskGroup[]: The groups
 
-TaskGroupWriteReply: The result of pausing or resuming a group
-  @reply settled task_pause task_resume
+TaskWorker: A process that holds tasks or asks for them
+  worker string: Its agent, or the label of its claims
+  state 'busy'|'waiting'|'idle'|'draining'|'lost': `idle` has no request open, and `lost` holds tasks without a connection
+  can string[]: The capabilities that it has declared; unknown after a restart until it asks again
+  of string[]: The globs of the ids that it asks for
+  waits boolean: Whether it waits for a task
+  holds string[]: Up to 20 of its tasks
+  held_count integer: Number of its tasks
+
+TaskWorkersReply: The workers
+  @reply result task_workers
+  workers TaskWorker[]: The workers
+
+TaskCountsReply: The number of tasks in each stage
+  @reply result task_counts
+  waits integer: Waiting for a dependency
+  ready integer: Available to workers, or held back by their group
+  held integer: Claimed by a worker
+  later integer: Waiting for a retry or a start time
+  dead integer: Out of retries
+
+TaskCancelAllReply: The tasks that were cancelled
+  @reply result task_cancel_all
+  cancelled string[]: Their ids, newest first; without dependents that the filters do not match
+
+TaskGroupWriteReply: The result of pausing, resuming or limiting a group
+  @reply settled task_pause task_resume task_limit
   ...WriteReply
 
 TaskRetryAllReply: The dead tasks that are back in the queue

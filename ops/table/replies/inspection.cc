@@ -36,7 +36,7 @@ Thing: Something that a finding is about
   type 'task'|'agent'|'claim'|'key'|'mailbox'|'conflict'|'proposal'|'round'|'capability': What it is
   name string: Its id, key or pattern
 
-FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait'|'limit_reached'|'stalled_holder'|'refused_requests'|'failing_task'|'delayed_task'|'missing_reply'|'standstill'|'failing_rounds'|'unapplied_proposal'|'paused_group': Why something is blocked
+FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'starved_task'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait'|'limit_reached'|'stalled_holder'|'refused_requests'|'failing_task'|'delayed_task'|'missing_reply'|'standstill'|'failing_rounds'|'unapplied_proposal'|'paused_group': Why something is blocked
 
 Finding: Something that is blocked
   cause FindingCause: Why it is blocked

@@ -32,6 +32,8 @@ tests:
       - {series: 'waggle_writes_total{instance="good",code="denied"}', values: 0+1x30}
       - {series: 'waggle_sessions_expired_total{instance="bad"}', values: 0+1x30}
       - {series: 'waggle_sessions_expired_total{instance="good"}', values: 9+0x30}
+      - {series: 'waggle_schedule_failing{instance="bad"}', values: 1+0x30}
+      - {series: 'waggle_schedule_failing{instance="good"}', values: 0+0x30}
       - {series: 'waggle_disk_free_bytes{instance="bad"}', values: 900-9x30}
       - {series: 'waggle_disk_free_bytes{instance="good"}', values: 900-1x30}
       - {series: 'waggle_disk_reserve_bytes{instance="bad"}', values: 100+0x30}
@@ -39,7 +41,7 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 25m
-        exp_samples: [{labels: '{instance="bad"}', value: 9}]
+        exp_samples: [{labels: '{instance="bad"}', value: 10}]
   - interval: 1m
     input_series:
       - {series: 'waggle_snapshot_interval_seconds{instance="old"}', values: 60+0x30}

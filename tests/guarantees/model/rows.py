@@ -21,7 +21,10 @@ NEVER_DRAWN = {
         "guard_check",
     "Tasks have their own model, from which model_tasks_test.py draws":
         "task_add task_claim task_done task_fail task_list task_show task_retry task_retry_all "
-        "task_cancel task_change task_pause task_resume task_groups",
+        "task_cancel task_change task_pause task_resume task_groups task_limit task_counts "
+        "task_cancel_all",
+    "The model has no time; the simulator checks schedules":
+        "schedule_add schedule_remove schedule_pause schedule_resume schedule_run",
     "When it returns depends on timing; tests/cli checks it":
         "task_wait stop_waiting",
     "The model does not follow refusals after a restart; tests/cli/refused_work_test.py does":
@@ -40,7 +43,7 @@ NEVER_DRAWN = {
     "It only reports details that the model does not keep":
         "schedule_list conflict_show receipt_list receipt_show health swarm_summary agent_page "
         "agent_show agent_history conflict_page task_page why "
-        "task_links task_attempts claim_page "
+        "task_links task_attempts task_workers claim_page "
         "proposal_page round_list round_show presence_spaces key_page key_history tree_page "
         "node_page receipt_page",
 }

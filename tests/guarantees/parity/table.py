@@ -310,7 +310,11 @@ def tasks(name):
         call("task_done", task_id="t1", result=1, writes=[{"key": "app/a", "value": 1}]),
         call("task_change", task_id="t2", priority=2, not_before="1h"),
         call("task_pause", group="g"),
+        call("task_limit", group="g", rate="60/m", concurrency=4),
         call("task_groups"),
+        call("task_counts"),
+        call("task_workers"),
+        call("task_cancel_all", group="g"),
         call("task_resume", group="g"),
         call("task_cancel", task_id="t2"),
         *[call(op, task_id="t1") for op in ("task_show", "task_links", "task_attempts")],
@@ -445,6 +449,8 @@ def rounds(name):
         boss("sync", keys=["app/*", "other/a"], timeout="40s"),
         call("offer", key="app/number", value="one"),
         sync(keys=["app/number"], fails="RoundFailed"),
+        call("schedule_add", name="s", keys=["app/*"], every="1h"),
+        *[call(f"schedule_{verb}", name="s") for verb in ("pause", "resume", "run", "remove")],
         call("schedule_list"),
     ]
 

@@ -60,7 +60,12 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   offer: { reads: false, durations: [], fields: ["key"], receives: false, holds: [{"rejoin": "restored", "kind": "offer", "event": "offer_settled", "named_by": ["key"], "releases": false}] },
   withdraw: { reads: false, durations: [], fields: ["key"], receives: false, holds: [{"rejoin": "restored", "kind": "offer", "event": "offer_settled", "named_by": ["key"], "releases": true}] },
   sync: { reads: false, durations: ["timeout"], fields: ["outcome", "round", "revision", "expected", "answered", "missing", "late", "elapsed_ms", "keys"], receives: false, holds: [] },
+  schedule_add: { reads: false, durations: ["every"], fields: ["level", "revision", "changed"], receives: false, holds: [] },
   schedule_list: { reads: true, durations: [], fields: ["schedules"], receives: false, holds: [] },
+  schedule_remove: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
+  schedule_pause: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
+  schedule_resume: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
+  schedule_run: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
   claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
   claim_renew: { reads: false, durations: ["ttl"], fields: ["pattern"], receives: false, holds: [] },
   claim_release: { reads: false, durations: [], fields: ["pattern"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
@@ -70,17 +75,20 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   task_add: { reads: false, durations: ["backoff", "deadline"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
   task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
   task_done: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: true, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
-  task_fail: { reads: false, durations: ["retry_after"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
+  task_fail: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
   task_wait: { reads: true, durations: ["wait"], fields: ["tasks", "all_done"], receives: false, holds: [] },
   task_list: { reads: true, durations: [], fields: ["tasks"], receives: false, holds: [] },
   task_show: { reads: true, durations: [], fields: ["id", "version", "title", "retries", "backoff_ms", "by", "added_at", "added", "state"], receives: false, holds: [] },
   task_retry: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
   task_retry_all: { reads: false, durations: [], fields: ["retried"], receives: false, holds: [] },
   task_change: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_pause: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
+  task_pause: { reads: false, durations: ["duration"], fields: ["level", "revision", "changed"], receives: false, holds: [] },
   task_resume: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
+  task_limit: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
+  task_workers: { reads: true, durations: [], fields: ["workers"], receives: false, holds: [] },
   task_groups: { reads: true, durations: [], fields: ["groups"], receives: false, holds: [] },
   task_cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
+  task_cancel_all: { reads: false, durations: [], fields: ["cancelled"], receives: false, holds: [] },
   message_send: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed", "message_id"], receives: false, holds: [] },
   message_receive: { reads: true, durations: ["wait"], fields: ["messages", "more", "unread"], receives: false, holds: [] },
   message_ack: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
@@ -119,6 +127,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   agent_history: { reads: true, durations: [], fields: ["writer", "items"], receives: false, holds: [] },
   conflict_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
   task_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
+  task_counts: { reads: true, durations: [], fields: ["waits", "ready", "held", "later", "dead"], receives: false, holds: [] },
   task_links: { reads: true, durations: [], fields: ["stage", "after", "dependents", "dependent_count"], receives: false, holds: [] },
   task_attempts: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
   claim_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
@@ -482,11 +491,51 @@ export abstract class Operations {
     return this.call("sync", { ...options, keys });
   }
 
+  /** Run a sync round or add a task periodically. */
+  scheduleAdd(
+    name: Arguments["schedule_add"]["name"],
+    options?: Options<"schedule_add", "name">,
+  ): Promise<Replies["schedule_add"]> {
+    return this.call("schedule_add", { ...options, name });
+  }
+
   /** List scheduled rounds and tasks with their last result and next run. */
   scheduleList(
     options?: Options<"schedule_list">,
   ): Promise<Replies["schedule_list"]> {
     return this.call("schedule_list", { ...options });
+  }
+
+  /** Remove a schedule that was added. */
+  scheduleRemove(
+    name: Arguments["schedule_remove"]["name"],
+    options?: Options<"schedule_remove", "name">,
+  ): Promise<Replies["schedule_remove"]> {
+    return this.call("schedule_remove", { ...options, name });
+  }
+
+  /** Skip a schedule's due times until it is resumed. */
+  schedulePause(
+    name: Arguments["schedule_pause"]["name"],
+    options?: Options<"schedule_pause", "name">,
+  ): Promise<Replies["schedule_pause"]> {
+    return this.call("schedule_pause", { ...options, name });
+  }
+
+  /** Resume a paused schedule. */
+  scheduleResume(
+    name: Arguments["schedule_resume"]["name"],
+    options?: Options<"schedule_resume", "name">,
+  ): Promise<Replies["schedule_resume"]> {
+    return this.call("schedule_resume", { ...options, name });
+  }
+
+  /** Run a schedule once now, besides its due times. */
+  scheduleRun(
+    name: Arguments["schedule_run"]["name"],
+    options?: Options<"schedule_run", "name">,
+  ): Promise<Replies["schedule_run"]> {
+    return this.call("schedule_run", { ...options, name });
   }
 
   /** Claim exclusive write access to keys or files. */
@@ -631,7 +680,22 @@ export abstract class Operations {
     return this.call("task_resume", { ...options, group });
   }
 
-  /** List the groups that have open tasks or are paused. */
+  /** Set a group's limits, in place of those that its tasks state. */
+  taskLimit(
+    group: Arguments["task_limit"]["group"],
+    options?: Options<"task_limit", "group">,
+  ): Promise<Replies["task_limit"]> {
+    return this.call("task_limit", { ...options, group });
+  }
+
+  /** List the workers, with what each can do, holds and waits for. */
+  taskWorkers(
+    options?: Options<"task_workers">,
+  ): Promise<Replies["task_workers"]> {
+    return this.call("task_workers", { ...options });
+  }
+
+  /** List the groups that have open tasks, limits or a pause. */
   taskGroups(
     options?: Options<"task_groups">,
   ): Promise<Replies["task_groups"]> {
@@ -644,6 +708,13 @@ export abstract class Operations {
     options?: Options<"task_cancel", "task_id">,
   ): Promise<Replies["task_cancel"]> {
     return this.call("task_cancel", { ...options, task_id: taskId });
+  }
+
+  /** Cancel all open and dead tasks that match the filters. */
+  taskCancelAll(
+    options?: Options<"task_cancel_all">,
+  ): Promise<Replies["task_cancel_all"]> {
+    return this.call("task_cancel_all", { ...options });
   }
 
   /** Send a message to one agent, or to several. */
@@ -949,6 +1020,13 @@ export abstract class Operations {
     options?: Options<"task_page">,
   ): Promise<Replies["task_page"]> {
     return this.call("task_page", { ...options });
+  }
+
+  /** Count the open and dead tasks by stage. */
+  taskCounts(
+    options?: Options<"task_counts">,
+  ): Promise<Replies["task_counts"]> {
+    return this.call("task_counts", { ...options });
   }
 
   /** Show a task's stage, the tasks that it waits for and those that wait for it. */

@@ -696,7 +696,43 @@ export type Arguments = {
     /** The coordinates are latitudes and longitudes */
     wgs84?: boolean;
   };
+  schedule_add: {
+    /** Name of the schedule */
+    name: string;
+    /** Keys or globs to synchronize */
+    keys?: readonly string[];
+    /** Interval between two due times */
+    every?: Duration;
+    /** Due times, such as '30 9 * * mon-fri' */
+    cron?: string;
+    /** Time zone of the cron expression [UTC] */
+    time_zone?: string;
+    /** Add this task instead: a title, or a JSON task document */
+    task?: Input;
+    /** Add the task even while an earlier one is open */
+    overlap?: boolean;
+    /** Queue order and duration of each round: normal 5s, high 10s, critical 30s */
+    priority?: "normal" | "high" | "critical";
+    /** Commit a round only if N members have offered */
+    min_offers?: number | bigint;
+  };
   schedule_list: object;
+  schedule_remove: {
+    /** Name of the schedule */
+    name: string;
+  };
+  schedule_pause: {
+    /** Name of the schedule */
+    name: string;
+  };
+  schedule_resume: {
+    /** Name of the schedule */
+    name: string;
+  };
+  schedule_run: {
+    /** Name of the schedule */
+    name: string;
+  };
   claim: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern?: string;
@@ -724,6 +760,8 @@ export type Arguments = {
     ttl?: Duration;
     /** Progress to pass to the next holder */
     checkpoint?: Input;
+    /** This worker finishes its tasks, and asks for no more */
+    draining?: boolean;
   };
   claim_release: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
@@ -842,10 +880,12 @@ export type Arguments = {
     why?: string;
     /** Without a retry, the task is marked dead at once */
     retry?: boolean;
-    /** Delay before the next attempt */
-    retry_after?: Duration;
+    /** Delay before the next attempt: a duration, or a Retry-After header's value */
+    retry_after?: string | number | Date;
     /** The work's output; its last 4 KiB are stored */
     output?: string;
+    /** A rate limit refused the work: use no attempt, and let the whole group wait */
+    throttled?: boolean;
   };
   task_wait: {
     /** One or more task ids */
@@ -886,6 +926,8 @@ export type Arguments = {
     task_id: string;
   };
   task_retry_all: {
+    /** Only tasks whose id or title contains this text */
+    search?: string;
     /** Only tasks whose ids match */
     of?: string;
     /** Only titles that contain this text */
@@ -916,10 +958,26 @@ export type Arguments = {
   task_pause: {
     /** Name of the group */
     group: string;
+    /** Resume it after this time */
+    duration?: Duration;
   };
   task_resume: {
     /** Name of the group */
     group: string;
+  };
+  task_limit: {
+    /** Name of the group */
+    group: string;
+    /** Most starts per time, such as 60/m */
+    rate?: string | readonly string[];
+    /** Tasks of the group that run at once */
+    concurrency?: number | bigint;
+    /** Remove the limits that were set before */
+    clear?: boolean;
+  };
+  task_workers: {
+    /** Only the first N workers */
+    limit?: number | bigint;
   };
   task_groups: {
     /** Only the first N groups */
@@ -928,6 +986,30 @@ export type Arguments = {
   task_cancel: {
     /** Task id */
     task_id: string;
+    /** Also cancel all tasks that cannot run without it */
+    dependents?: boolean;
+  };
+  task_cancel_all: {
+    /** Cancel all open and dead tasks */
+    all?: boolean;
+    /** Only these: waits, ready, held, later, dead; open; paused, throttled */
+    stage?: string | readonly string[];
+    /** Only tasks whose ids match */
+    of?: string;
+    /** Only titles that contain this text */
+    title?: string;
+    /** Only tasks whose last failure or its output contains this text */
+    why?: string;
+    /** Only tasks of this group */
+    group?: string;
+    /** Only tasks that need this capability */
+    needs?: string;
+    /** Only tasks that this agent added */
+    by?: string;
+    /** Which tasks come first */
+    order?: "priority" | "oldest" | "newest";
+    /** Only the first N tasks */
+    limit?: number | bigint;
     /** Also cancel all tasks that cannot run without it */
     dependents?: boolean;
   };
@@ -1466,6 +1548,12 @@ export type Arguments = {
     search?: string;
     /** Which come first; without it or `search`, tasks are sorted by id */
     order?: "oldest" | "newest";
+    /** Only tasks of this group */
+    group?: string;
+  };
+  task_counts: {
+    /** Only tasks of this group */
+    group?: string;
   };
   task_links: {
     /** Task id */
@@ -1816,7 +1904,12 @@ export type Replies = {
   offer: OfferReply;
   withdraw: OfferReply;
   sync: SyncReply;
+  schedule_add: ScheduleWriteReply;
   schedule_list: ScheduleListReply;
+  schedule_remove: ScheduleWriteReply;
+  schedule_pause: ScheduleWriteReply;
+  schedule_resume: ScheduleWriteReply;
+  schedule_run: ScheduleWriteReply;
   claim: GrantReply;
   claim_renew: ClaimReply;
   claim_release: ClaimReply;
@@ -1835,8 +1928,11 @@ export type Replies = {
   task_change: TaskWriteReply;
   task_pause: TaskGroupWriteReply;
   task_resume: TaskGroupWriteReply;
+  task_limit: TaskGroupWriteReply;
+  task_workers: TaskWorkersReply;
   task_groups: TaskGroupsReply;
   task_cancel: TaskWriteReply;
+  task_cancel_all: TaskCancelAllReply;
   message_send: SendReply;
   message_receive: MessagesReply;
   message_ack: WriteReply;
@@ -1875,6 +1971,7 @@ export type Replies = {
   agent_history: AgentHistoryReply;
   conflict_page: ConflictPageReply;
   task_page: TaskPageReply;
+  task_counts: TaskCountsReply;
   task_links: TaskLinksReply;
   task_attempts: TaskAttemptsReply;
   claim_page: ClaimPageReply;
@@ -2862,10 +2959,48 @@ export type SyncReply = {
   keys: RoundKey[];
 };
 
+/** The result of changing or running a schedule */
+export type ScheduleWriteReply = {
+  /** Whether the write succeeded */
+  ok: boolean;
+  /** Result code */
+  code: Code;
+  /** How safely the commit is stored */
+  level: Level;
+  /** Revision of the commit; if nothing changed, the latest revision */
+  revision: number;
+  /** Whether the state changed */
+  changed: boolean;
+  /** Detail of the result code */
+  reason?: string;
+  /** Explanation for people */
+  text?: string;
+  /** The key that was written, or that caused the refusal */
+  key?: string;
+  /** Kind of conflict; with `ok`, the write was merged with losses */
+  conflict?: string;
+  /** The current record of the conflicting key */
+  committed?: KeyRecord;
+  /** Id of the parked conflict, such as C12 */
+  parked?: string;
+  /** The value of a refused write, if its writer may have no other copy */
+  returned?: RegisterValue;
+  /** With `seq`, identifies the write across restarts (agent only) */
+  incarnation?: string;
+  /** Sequence number of the write (agent only) */
+  seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
+};
+
 /** The periodic sync rounds and recurring tasks */
 export type ScheduleListReply = {
   /** The schedules */
   schedules: Schedule[];
+  /** Says so if there are over 1,000, and those of other swarms are left out */
+  text?: string;
 };
 
 /** A granted claim */
@@ -2892,6 +3027,8 @@ export type GrantReply = {
   task?: TaskRecord;
   /** Why the token is no longer valid */
   cause?: ClaimEndCause;
+  /** True if tasks are ready, and `text` says why this worker got none */
+  held_back?: boolean;
   /** False if an earlier call by the same caller already holds the claim (agent only) */
   granted?: boolean;
 };
@@ -2920,6 +3057,8 @@ export type ClaimReply = {
   task?: TaskRecord;
   /** Why the token is no longer valid */
   cause?: ClaimEndCause;
+  /** True if tasks are ready, and `text` says why this worker got none */
+  held_back?: boolean;
 };
 
 /** Claims and stored checkpoints */
@@ -3002,6 +3141,8 @@ export type TaskGrantReply = {
   task: TaskRecord;
   /** Why the token is no longer valid */
   cause?: ClaimEndCause;
+  /** True if tasks are ready, and `text` says why this worker got none */
+  held_back?: boolean;
   /** False if an earlier call by the same caller already holds the claim (agent only) */
   granted?: boolean;
   /** Number of this attempt, from 1 */
@@ -3070,7 +3211,7 @@ export type TaskInfo = {
   group?: string;
   /** Number of the group's tasks that may run at once; 10000 if it gave only a rate */
   concurrency?: number;
-  /** Most starts in the group per time, such as `60/m` */
+  /** Most starts in the group per time, such as `60/m`; stated, or kept from its group */
   rate?: string;
   /** W3C trace context of whoever added it */
   traceparent?: string;
@@ -3106,7 +3247,7 @@ export type TaskRetryAllReply = {
   retried: string[];
 };
 
-/** The result of pausing or resuming a group */
+/** The result of pausing, resuming or limiting a group */
 export type TaskGroupWriteReply = {
   /** Whether the write succeeded */
   ok: boolean;
@@ -3142,10 +3283,22 @@ export type TaskGroupWriteReply = {
   returned_key?: string;
 };
 
+/** The workers */
+export type TaskWorkersReply = {
+  /** The workers */
+  workers: TaskWorker[];
+};
+
 /** Groups, by name */
 export type TaskGroupsReply = {
   /** The groups */
   groups: TaskGroup[];
+};
+
+/** The tasks that were cancelled */
+export type TaskCancelAllReply = {
+  /** Their ids, newest first; without dependents that the filters do not match */
+  cancelled: string[];
 };
 
 /** The result of sending a message */
@@ -3652,6 +3805,20 @@ export type TaskPageReply = {
   items: TaskItem[];
   /** The `after` of the next page; omitted on the last one */
   next?: string;
+};
+
+/** The number of tasks in each stage */
+export type TaskCountsReply = {
+  /** Waiting for a dependency */
+  waits: number;
+  /** Available to workers, or held back by their group */
+  ready: number;
+  /** Claimed by a worker */
+  held: number;
+  /** Waiting for a retry or a start time */
+  later: number;
+  /** Out of retries */
+  dead: number;
 };
 
 /** The dependencies of a task */
@@ -4814,6 +4981,8 @@ export type Schedule = {
   cron: string | null;
   /** Time zone of that expression */
   time_zone: string | null;
+  /** Version of the database that the coordinator has that zone from */
+  time_zone_version: string | null;
   /** Title of the task that it adds instead of running a round */
   task_title: string | null;
   /** Whether it adds a task while an earlier one is open */
@@ -4822,6 +4991,12 @@ export type Schedule = {
   priority: "normal" | "high" | "critical";
   /** Number of offers that a round waits for */
   min_offers: number;
+  /** Where it is defined */
+  source: "configuration" | "added";
+  /** Whether it skips its due times until it is resumed */
+  paused: boolean;
+  /** Whether it skips them for a task that has been open for an hour or more */
+  stalled: boolean;
   /** Whether a round is in progress */
   running: boolean;
   /** Number of completed runs */
@@ -4862,7 +5037,7 @@ export type TaskRecord = {
   group?: string;
   /** Number of the group's tasks that may run at once; 10000 if it gave only a rate */
   concurrency?: number;
-  /** Most starts in the group per time, such as `60/m` */
+  /** Most starts in the group per time, such as `60/m`; stated, or kept from its group */
   rate?: string;
   /** W3C trace context of whoever added it */
   traceparent?: string;
@@ -4980,13 +5155,33 @@ export type TaskFailure = {
   why: string;
   /** The end of the work's output; only the last failure has it */
   output?: string;
+  /** True if the worker was throttled, which used no attempt */
+  throttled?: boolean;
+};
+
+/** A process that holds tasks or asks for them */
+export type TaskWorker = {
+  /** Its agent, or the label of its claims */
+  worker: string;
+  /** `idle` has no request open, and `lost` holds tasks without a connection */
+  state: "busy" | "waiting" | "idle" | "draining" | "lost";
+  /** The capabilities that it has declared; unknown after a restart until it asks again */
+  can: string[];
+  /** The globs of the ids that it asks for */
+  of: string[];
+  /** Whether it waits for a task */
+  waits: boolean;
+  /** Up to 20 of its tasks */
+  holds: string[];
+  /** Number of its tasks */
+  held_count: number;
 };
 
 /** A group of tasks */
 export type TaskGroup = {
   /** Its name */
   group: string;
-  /** The first that applies; `throttled` is by a rate */
+  /** The first that applies; `throttled` is by a rate or a worker's report */
   state: "paused" | "throttled" | "full" | "open";
   /** Tasks that are held, or are being stopped */
   running: number;
@@ -4996,7 +5191,9 @@ export type TaskGroup = {
   concurrency?: number;
   /** Its rate limits */
   rates: string[];
-  /** When it stops being throttled, in Unix milliseconds */
+  /** True if `task_limit` has set limits */
+  limited?: boolean;
+  /** When its pause or throttling ends, in Unix milliseconds */
   next_start_at?: number;
 };
 
@@ -5839,7 +6036,7 @@ export type GeoPoint = {
 };
 
 /** Why something is blocked */
-export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill" | "failing_rounds" | "unapplied_proposal" | "paused_group";
+export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "starved_task" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill" | "failing_rounds" | "unapplied_proposal" | "paused_group";
 
 /** Something that a finding is about */
 export type Thing = {

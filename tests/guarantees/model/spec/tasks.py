@@ -15,7 +15,7 @@ class Task:
     always: bool
     priority: int
     retries: int
-    group: str | None  # of concurrency 1
+    group: str | None  # of concurrency 1, unless a limit is set
     state: str = "open"
     delayed: bool = False  # beyond the end of the test
     attempts: int = 0
@@ -29,6 +29,12 @@ class Queue:
 
     tasks: dict[str, Task] = field(default_factory=dict)  # oldest first
     paused: set[str] = field(default_factory=set)
+    throttled: set[str] = field(default_factory=set)  # beyond the end of the test
+    limits: dict[str, int] = field(default_factory=dict)
+
+    def full_groups(self) -> set[str]:
+        running = [task.group for task in self.tasks.values() if task.holder and task.group]
+        return {group for group in running if running.count(group) >= self.limits.get(group, 1)}
 
     def is_blocked(self, task: Task) -> bool:
         return task.state == "open" and not task.always and any(
@@ -79,8 +85,7 @@ class Queue:
         return {}
 
     def task_claim(self, actor: str, ttl: str) -> Fields:
-        full = {task.group for task in self.tasks.values() if task.holder and task.group}
-        full |= self.paused
+        full = self.full_groups() | self.paused | self.throttled
         ready = [name for name in self.select("ready") if self.tasks[name].group not in full]
         if not ready:
             return REFUSED
@@ -103,11 +108,17 @@ class Queue:
         task.state, task.result = "done", result
         return {}
 
-    def task_fail(self, actor: str, task_id: str) -> Fields:
+    def task_fail(self, actor: str, task_id: str, throttled: bool = False,
+                  retry_after: str = "") -> Fields:
         task = self.tasks[task_id]
         task.holder = ""
         if task.state != "open":
             return REFUSED
+        if throttled:
+            if task.group:
+                self.throttled.add(task.group)
+            task.delayed = not task.group
+            return {}
         task.attempts += 1
         task.state = "dead" if task.attempts > task.retries else "open"
         return {}
@@ -152,17 +163,38 @@ class Queue:
 
     def task_resume(self, actor: str, group: str) -> Fields:
         self.paused.discard(group)
+        self.throttled.discard(group)
         return {}
+
+    def task_limit(self, actor: str, group: str, concurrency: int = 0, clear: bool = False
+                   ) -> Fields:
+        self.limits = {} if clear else {group: concurrency}
+        return {}
+
+    def task_counts(self, actor: str) -> Fields:
+        stages = "waits", "ready", "held", "later", "dead"
+        return {stage: len(self.select(stage)) for stage in stages}
+
+    def task_cancel_all(self, actor: str, title: str, dependents: bool) -> Fields:
+        names = [name for name in self.select(title=title, order="newest")
+                 if self.tasks[name].state not in ENDED]
+        for name in names:
+            self.task_cancel(actor, name, dependents)
+        return {"cancelled": names}
 
     def task_groups(self, actor: str) -> Fields:
         tasks = [task for task in self.tasks.values() if task.group]
-        return {"groups": {task.group: "open" for task in tasks if task.state == "open"}
-                | {task.group: "full" for task in tasks if task.holder}
+        listed = {task.group for task in tasks if task.state == "open" or task.holder}
+        return {"groups": dict.fromkeys({*listed, *self.limits}, "open")
+                | {group: "full" for group in self.full_groups()}
+                | {group: "throttled" for group in self.throttled}
                 | {group: "paused" for group in self.paused}}
 
     def task_show(self, actor: str, task_id: str) -> Fields:
-        paused = self.stage(task_id) == "ready" and self.tasks[task_id].group in self.paused
-        return {"stage": self.stage(task_id), "held_back": "paused" if paused else None}
+        stage, group = self.stage(task_id), self.tasks[task_id].group
+        held_back = stage == "ready" and group in self.paused | self.throttled
+        return {"stage": stage,
+                "held_back": self.task_groups(actor)["groups"][group] if held_back else None}
 
     def task_list(self, actor: str, all: bool, **filters: Any) -> Fields:
         return {"tasks": [(name, self.stage(name), self.tasks[name].result)

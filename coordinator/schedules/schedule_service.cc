@@ -1,0 +1,254 @@
+#include "coordinator/schedules/schedule_service.h"
+
+#include <algorithm>
+#include <memory>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "base/bytes.h"
+#include "base/json/document_fields.h"
+#include "base/limits.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "coordinator/rounds/round_request.h"
+#include "coordinator/schedules/schedule_document.h"
+#include "features/tasks/limits.h"
+
+namespace waggle::coord {
+namespace {
+
+// The list of a swarm's schedules must fit in one frame.
+constexpr std::size_t kScheduleKeysBytes = 1'024;
+
+Result<Schedule> read_added_schedule(const std::string& name, const SwarmId& swarm,
+                                     const Json* document) {
+  if (document == nullptr || document->object() == nullptr)
+    return failed(Code::kRejected, R"(schedule: "schedule" must be an object)");
+  const Result<Schedule> read = read_schedule_document(name, swarm, *document->object());
+  return read ? check_schedule(*read) : read;
+}
+
+bool is_unknown_to_older_nodes(const ScheduleRecord& record) {
+  return record.schedule || record.paused;
+}
+
+}  // namespace
+
+const Schedule* ScheduleService::find_configured(const std::string& name) const {
+  const std::vector<Schedule>& all = step_.options().schedules;
+  const auto found = std::ranges::find(all, name, &Schedule::name);
+  return found != all.end() && found->swarm == ledger_.id() ? &*found : nullptr;
+}
+
+const Schedule* ScheduleService::find(const std::string& name) const {
+  if (const Schedule* configured = find_configured(name)) return configured;
+  return records_.contains(name) ? records_.at(name).schedule.get() : nullptr;
+}
+
+const Task* ScheduleService::open_task(const std::string& name) const {
+  // The ids of one schedule have one length, which tells "a" from "a-b".
+  const std::size_t length = requested_task_id(name, {}).size();
+  const std::string prefix = name + '-';
+  const auto& active = tasks_.active();
+  for (auto at = active.lower_bound(prefix); at != active.end() && at->first.starts_with(prefix);
+       ++at)
+    if (at->first.size() == length && at->second.state == TaskState::kOpen &&
+        at->second.by.value() == kCoordinatorName)
+      return &at->second;
+  return nullptr;
+}
+
+std::pair<std::string_view, std::string> ScheduleService::add_task(const Schedule& schedule,
+                                                                   const std::string& id) {
+  if (const Task* open = schedule.overlap ? nullptr : open_task(schedule.name))
+    return {kTaskSkipped, fmt::format("task '{}' is still open", open->id)};
+  if (const Capacity& capacity = ledger_.capacity(); capacity.is_short())
+    return {kTaskRefused, capacity.full_text()};
+  const Outcome outcome = tasks_.add_scheduled(read_task(id, schedule.task).value());
+  if (outcome.code == Code::kCommitted) return {kTaskAdded, fmt::format("task '{}'", id)};
+  if (outcome.code != Code::kConflict) return {kTaskRefused, outcome.text};
+  return {kTaskSkipped, fmt::format("task '{}' already exists", id)};
+}
+
+Outcome ScheduleService::apply(const Session& session, const Mutation& mutation,
+                               const Author& author) {
+  const Entry& entry = mutation.entries.front();
+  const std::string name = entry.key.value().substr(kScheduleKeys.size());
+  const ScheduleRecord before = records_.contains(name) ? records_.at(name) : ScheduleRecord();
+  ScheduleRecord record = before;
+  if (const Status changed = change(name, entry.op, record); !changed)
+    return ledger_.refusal(
+        entry.key, changed.error().code,
+        changed.error().code == Code::kRejected ? Reason::kInvalid : Reason::kNone,
+        changed.error().text);
+  if (record.schedule == before.schedule && record.paused == before.paused &&
+      record.request == before.request)
+    return ledger_.unchanged();
+  if (is_unknown_to_older_nodes(record) && !needs_new_format())
+    if (auto refusal = refuse_beside(step_.older_nodes().for_settings, ledger_, entry.key,
+                                     "an added or paused schedule"))
+      return *std::move(refusal);
+  std::optional<Register> value;
+  if (record.schedule || record.paused || record.request) {
+    Json stored = Json::object({{"at", step_.wall_millis()},
+                                {"by", actor_of(session).value()},
+                                {"state", record.paused ? "paused" : "active"}});
+    if (record.schedule) stored.set("schedule", schedule_document(*record.schedule));
+    if (record.request) stored.set("request", record.request.value());
+    value = {ContentType::kJson, stored.canonical()};
+    records_[name] = record;
+  } else {
+    records_.erase(name);
+    rows_.erase(AuxTable::kSchedules, name);
+  }
+  ledger_.commit({{entry.key, ledger_.system_record(std::move(value), {})}}, author);
+  on_records_changed();
+  Outcome outcome = ledger_.committed();
+  if (record.request && record.request != before.request && !find(name)->task.empty())
+    outcome.text = fmt::format("added the task '{}'", requested_task_id(name, record.request));
+  return outcome;
+}
+
+Status ScheduleService::change(const std::string& name, const Op& op, ScheduleRecord& record) {
+  const auto* put = std::get_if<PutOp>(&op);
+  const Json written = put != nullptr && put->bytes.size() <= limits::kTaskBytes
+                           ? parse_json_document(put->bytes).value_or(Json())
+                           : Json();
+  const auto is = [&](const char* state) {
+    return written.find("state") != nullptr && *written.find("state") == Json(state);
+  };
+  const bool removes = std::holds_alternative<DeleteOp>(op);
+  if (is("added")) return define(name, written.find("schedule"), record);
+  if (!removes && !is("paused") && !is("resumed") && !is("run"))
+    return failed(
+        Code::kRejected,
+        fmt::format("expected a change of a schedule, of at most {} bytes; use `waggle schedule`",
+                    limits::kTaskBytes));
+  // The record of a schedule that has left the configuration can still be removed.
+  const Schedule* const schedule = find(name);
+  if (schedule == nullptr && !(removes && records_.contains(name)))
+    return failed(Code::kRejected, fmt::format("there is no schedule '{}' in swarm '{}'",
+                                               printable(name, 64), ledger_.id().value()));
+  if (is("run")) return request_run(*schedule, record);
+  if (removes && schedule != nullptr && !record.schedule)
+    return failed(
+        Code::kRejected,
+        fmt::format(
+            "schedule '{}' is in the coordinator's configuration; remove it there, or pause it",
+            printable(name)));
+  if (removes) record = {};
+  record.paused = is("paused");
+  return {};
+}
+
+Status ScheduleService::define(const std::string& name, const Json* document,
+                               ScheduleRecord& record) const {
+  Result<Schedule> schedule = read_added_schedule(name, ledger_.id(), document);
+  if (!schedule) return to_status(schedule);
+  if (find_configured(name) != nullptr)
+    return failed(
+        Code::kConflict,
+        fmt::format("schedule '{}' is in the coordinator's configuration; choose another name",
+                    printable(name)));
+  if (record.schedule) {
+    if (schedule_document(*record.schedule).canonical() == schedule_document(*schedule).canonical())
+      return {};
+    return failed(
+        Code::kConflict,
+        fmt::format("schedule '{}' exists with other settings; remove it first", printable(name)));
+  }
+  SyncRequest request;
+  request.keys = schedule->keys;
+  if (Status valid = request.keys.empty() ? Status() : check_round_keys(step_, request); !valid)
+    return valid;
+  std::size_t bytes = 0;
+  for (const Key& key : request.keys) bytes += key.value().size();
+  if (bytes > kScheduleKeysBytes)
+    return failed(Code::kRejected,
+                  fmt::format("a schedule's keys may have {} bytes together; use a glob",
+                              kScheduleKeysBytes));
+  const auto is_added = [](const auto& one) { return one.second.schedule != nullptr; };
+  if (std::cmp_greater_equal(
+          std::ranges::count_if(records_, is_added) +
+              std::ranges::count(step_.options().schedules, ledger_.id(), &Schedule::swarm),
+          limits::kSchedules))
+    return failed(Code::kRejected, fmt::format("this swarm has {} schedules, which is the limit",
+                                               limits::kSchedules));
+  record = {std::make_shared<const Schedule>(*std::move(schedule))};
+  return {};
+}
+
+// A task is added at once, so that its caller learns the result. Requests for a round that has not
+// started yet share it.
+Status ScheduleService::request_run(const Schedule& schedule, ScheduleRecord& record) {
+  record.request = ledger_.head().next();
+  if (schedule.task.empty()) return {};
+  const auto [outcome, text] = add_task(schedule, requested_task_id(schedule.name, record.request));
+  if (outcome == kTaskAdded) return {};
+  return failed(outcome == kTaskSkipped ? Code::kConflict : Code::kRejected,
+                "the schedule did not run: " + text);
+}
+
+bool ScheduleService::needs_new_format() const {
+  return std::ranges::any_of(records_, is_unknown_to_older_nodes,
+                             &ScheduleRecords::value_type::second);
+}
+
+void ScheduleService::on_records_changed() {
+  rows_.mark(AuxTable::kTaskFormat, "schedules", needs_new_format());
+  step_.changed_schedules().insert(ledger_.id());
+}
+
+void ScheduleService::store_progress(const StoredSchedule& progress) {
+  ByteWriter out;
+  for (const std::int64_t time :
+       {progress.period_start_wall_millis, progress.served_local_millis, progress.last_wall_millis})
+    out.signed_number(time);
+  out.number(progress.runs);
+  out.number(progress.served_request.value());
+  for (const std::string& text : {progress.rhythm, progress.last_outcome, progress.last_text})
+    out.string(text);
+  rows_.put(AuxTable::kSchedules, progress.name, out.take());
+  rows_.hasten();
+}
+
+// TaskService has restored the format's rows.
+void ScheduleService::restore() {
+  for (const Key& key : ledger_.state().keys_after(kScheduleKeys, {}, SIZE_MAX)) {
+    const Register* const stored = register_in(ledger_.find(key).get());
+    if (stored == nullptr) continue;
+    const std::string name = key.value().substr(kScheduleKeys.size());
+    ScheduleRecord& record = records_[name];
+    record.paused = member_text(stored->bytes, "state") == R"("paused")";
+    record.request =
+        Revision(parse_number<std::uint64_t>(member_text(stored->bytes, "request")).value_or(0));
+    if (const Result<Json> document = parse_json(member_text(stored->bytes, "schedule"))) {
+      if (Result<Schedule> schedule = read_added_schedule(name, ledger_.id(), &*document))
+        record.schedule = std::make_shared<const Schedule>(*std::move(schedule));
+      else
+        step_.deliver(Alarm{"a stored schedule cannot run: " + schedule.error().text});
+    }
+  }
+  for (const AuxRow& row : rows_.restore(AuxTable::kSchedules)) {
+    ByteReader in("a schedule's progress", row.value);
+    StoredSchedule progress{row.key, ledger_.id()};
+    for (std::int64_t* time : {&progress.period_start_wall_millis, &progress.served_local_millis,
+                               &progress.last_wall_millis})
+      *time = in.signed_number();
+    progress.runs = in.number();
+    progress.served_request = Revision(in.number());
+    for (std::string* text : {&progress.rhythm, &progress.last_outcome, &progress.last_text})
+      *text = in.string(in.remaining());
+    if (in.finish() && records_.contains(row.key)) records_.at(row.key).progress = progress;
+  }
+  if (!records_.empty()) on_records_changed();
+}
+
+void ScheduleService::on_clear() {
+  for (const auto& [name, record] : std::exchange(records_, {}))
+    rows_.erase(AuxTable::kSchedules, name);
+  on_records_changed();
+}
+
+}  // namespace waggle::coord

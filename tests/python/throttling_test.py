@@ -1,0 +1,70 @@
+"""Workers that a provider throttles."""
+
+import itertools
+import threading
+import time
+
+import program
+import waggle
+
+
+class Throttling(program.Case):
+    def setUp(self):
+        super().setUp()
+        self.serve()
+        self.worker = self.enterContext(waggle.Agent("worker", self.endpoint, timeout=40))
+
+    def test_all_tasks_survive_an_outage_with_one_call_per_worker_and_wait(self):
+        wait, workers = program.by_tier(0.5, 5), 4
+        refused, ends_at = [], time.monotonic() + program.by_tier(3, 60)
+
+        def ask(task):
+            if (now := time.monotonic()) < ends_at:
+                refused.append(now)
+                raise waggle.Throttled(str(wait))
+
+        for _ in range(40):
+            self.worker.task_add("ask", group="api")
+        outcomes = self.worker.work(ask, workers=workers, wait=2 * wait)
+        self.assertEqual(outcomes, {"done": 40, "throttled": len(refused)})
+        refused.sort()
+        for earlier, later in zip(refused, itertools.islice(refused, workers, None)):
+            self.assertGreaterEqual(later - earlier, wait - 0.002)
+
+    def fail_with(self, error, retry_after=None, **options):
+        def work(task):
+            task.retry_after = retry_after
+            raise error
+
+        task_id = self.worker.task_add("ask", **options)["task_id"]
+        with self.assertLogs("waggle", "INFO") as logs:
+            outcomes = self.worker.work(work, of=task_id)
+        return outcomes, self.worker.task_show(task_id), "\n".join(logs.output)
+
+    def test_a_header_is_kept_and_a_delay_that_is_not_understood_is_named(self):
+        _, task, _ = self.fail_with(RuntimeError(), "120")
+        self.assertEqual(task["retry_after_ms"], 120_000)
+        for delay in "soon", object(), float("nan"):
+            outcomes, task, logged = self.fail_with(waggle.Throttled(delay), backoff="1h")
+            self.assertEqual((outcomes, task.get("attempts")), ({"throttled": 1}, None))
+            self.assertRegex(task["failures"][0]["why"], "not a delay|retry_after")
+            self.assertIn("WARNING", logged)
+
+    def test_work_says_so_if_it_returns_while_tasks_are_held_back(self):
+        _, _, logged = self.fail_with(waggle.Throttled("600"), group="api")
+        self.assertIn("WARNING:waggle:work() returns, but tasks are held back", logged)
+
+    def test_a_draining_worker_is_listed_as_such(self):
+        stop = threading.Event()
+
+        def work(task):
+            stop.set()
+            self.until(lambda: self.json("task", "workers")["workers"][0]["state"] == "draining",
+                       "it drains")
+
+        self.worker.task_add("ask")
+        self.assertEqual(self.worker.work(work, stop=stop, grace="1h"), {"done": 1})
+
+
+if __name__ == "__main__":
+    program.main()
