@@ -267,6 +267,40 @@ await scenario("a group is paused and resumed, and its task is changed", async (
   await site.sees("throttled", ".badge");
 });
 
+await scenario(
+  "tasks are counted, filtered by group and retried, and a schedule is run",
+  async (site, page) => {
+    await site.serve();
+    const ada = await site.agent("ada");
+    for (const group of ["mail", "post"]) {
+      await ada("task_add", { title: "greet", task_id: `${group}1`, group });
+      await ada("task_claim", {});
+      await ada("task_fail", { task_id: `${group}1`, retry: false });
+    }
+    await ada("task_add", { title: "train", task_id: "train", needs: ["gpu"] });
+    await ada("task_claim", { can: ["gpu"] });
+    await site.open("tasks");
+    await site.sees(/Held 1.*Dead 2/, ".tabs");
+    await site.sees(/ada.*busy.*gpu.*train/, "tbody");
+    await page.getByLabel("Filter by group").fill("mail");
+    await site.sees(/Held 0.*Dead 1/, ".tabs");
+    await site.checkAccessibility();
+    page.once("dialog", (dialog) => dialog.accept());
+    await site.click("button", "Retry all dead");
+    await site.sees(/Ready 1.*Dead 0/, ".tabs");
+    assert.equal((await ada("task_show", { task_id: "post1" })).result.state, "dead");
+
+    await ada("schedule_add", { name: "report", task: "report", cron: "@yearly" });
+    await site.open("schedules");
+    await site.click("button", "Run now");
+    await site.sees("report-run", "section");
+    await site.click("button", "Pause schedule");
+    await site.sees(/Next run\s*paused/);
+    await site.click("button", "Resume schedule");
+    await site.sees("Pause schedule", "button");
+  },
+);
+
 await scenario("failures and invisible characters are shown", async (site, page) => {
   await site.serve();
   const [ada, second] = [await site.agent("ada"), await site.agent("ada~2")];

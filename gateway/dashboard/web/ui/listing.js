@@ -55,9 +55,9 @@ function tabs(param, values) {
 
 /**
  * A text filter, and tabs for states and for sort orders.
- * @type {(label: string, states?: Record<string, string>, orders?: Record<string, string>) => VNode}
+ * @type {(label: string, states?: Record<string, string>, orders?: Record<string, string>, more?: Content) => VNode}
  */
-export function filters(label, states = {}, orders = {}) {
+export function filters(label, states = {}, orders = {}, more = undefined) {
   const { match = "" } = route().params;
   const search = h("input", {
     type: "search",
@@ -66,7 +66,7 @@ export function filters(label, states = {}, orders = {}) {
     value: match,
     oninput: (event) => setParams({ match: event.target.value, after: "" }),
   });
-  return h("div.toolbar", {}, search, tabs("state", states), tabs("order", orders));
+  return h("div.toolbar", {}, search, tabs("state", states), tabs("order", orders), more);
 }
 
 /**
@@ -76,7 +76,7 @@ export function filters(label, states = {}, orders = {}) {
  * @param {{idOf: (row: Row) => string, columns: Columns<Row>, none: Content}} options
  */
 export function listing(result, { idOf, columns, none }) {
-  const filtered = Object.values(pageArgs()).some(Boolean);
+  const filtered = Object.values(pageArgs()).some(Boolean) || route().params.group;
   const nothing = filtered ? empty("Nothing matches", "Change or clear the filter.") : none;
   return card(
     "",

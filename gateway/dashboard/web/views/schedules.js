@@ -3,11 +3,13 @@
 import { h } from "../core/dom.js";
 import { duration, number } from "../core/format.js";
 import { query } from "../core/queries.js";
+import { act, actionButton } from "../ui/actions.js";
 import { badge, card, empty, facts, loaded, timeAgo, timeUntil } from "../ui/widgets.js";
 
 /** @param {Schedule} schedule */
 function scheduleCard({ name, keys, last_run, last_outcome, text, ...schedule }) {
-  const failed = ![null, "resolved", "unchanged", "added", "skipped"].includes(last_outcome);
+  const failed =
+    schedule.stalled || ![null, "resolved", "unchanged", "added", "skipped"].includes(last_outcome);
   const round = !schedule.task_title;
   return h(
     "section.card",
@@ -24,8 +26,22 @@ function scheduleCard({ name, keys, last_run, last_outcome, text, ...schedule })
       "Offers needed": schedule.min_offers > 0 && schedule.min_offers,
       Runs: number(schedule.runs),
       "Last run": last_run ? timeAgo(last_run) : "never",
-      "Next run": schedule.running ? "running now" : timeUntil(schedule.next_run),
+      "Next run": schedule.running
+        ? "running now"
+        : schedule.paused
+          ? "paused"
+          : timeUntil(schedule.next_run),
     }),
+    h(
+      "div.toolbar",
+      {},
+      actionButton("Run now", () => act("schedule_run", { name }, `Started ${name}.`)),
+      schedule.paused
+        ? actionButton("Resume schedule", () =>
+            act("schedule_resume", { name }, `Resumed ${name}.`),
+          )
+        : actionButton("Pause schedule", () => act("schedule_pause", { name }, `Paused ${name}.`)),
+    ),
   );
 }
 
@@ -33,7 +49,7 @@ function scheduleCard({ name, keys, last_run, last_outcome, text, ...schedule })
 export function schedules({ swarm }) {
   const none = empty(
     "No schedules",
-    "Add a `[[schedule]]` section to the coordinator's configuration. Seeing schedules needs permission to read every key.",
+    "Add one with `waggle schedule add`. Seeing schedules needs permission to read every key.",
   );
   return loaded(query("schedule_list"), (list) => {
     const own = list.schedules.filter((schedule) => schedule.swarm === swarm);

@@ -1,10 +1,22 @@
 // The task queue.
 
+import { h } from "../core/dom.js";
+import { number } from "../core/format.js";
 import { query } from "../core/queries.js";
-import { route } from "../core/route.js";
+import { linkWith, route, setParams } from "../core/route.js";
 import { act, actionButton } from "../ui/actions.js";
 import { filters, listing, table } from "../ui/listing.js";
-import { agentLink, backLink, badge, card, empty, itemLink, timeAgo } from "../ui/widgets.js";
+import {
+  agentLink,
+  backLink,
+  badge,
+  card,
+  empty,
+  itemLink,
+  taskLink,
+  timeAgo,
+  timeUntil,
+} from "../ui/widgets.js";
 import { taskPage } from "./task.js";
 
 const STAGES = {
@@ -17,30 +29,63 @@ const STAGES = {
   Ended: "ended",
 };
 const ORDERS = { "Oldest first": "", "Newest first": "newest" };
-const GROUPS_SHOWN = 100;
+const ROWS_SHOWN = 100; // of groups and of workers
+
+/** @type {(name: string, rows: unknown[], content: Content) => Content} */
+const listCard = (name, rows, content) =>
+  rows.length > 0 &&
+  card(rows.length < ROWS_SHOWN ? name : `First ${ROWS_SHOWN} ${name.toLowerCase()}`, content);
+
+function workersCard() {
+  const workers = query("task_workers", { limit: ROWS_SHOWN }).data?.workers ?? [];
+  const rows = table(workers, (row) => `${row.worker} ${workers.indexOf(row)}`, {
+    Worker: (row) => row.worker,
+    State: (row) => badge(row.state),
+    Can: (row) => row.can.join(", "),
+    "Waits for": (row) => row.waits && row.of.join(", "),
+    Holds: (row) => row.holds.map((id, index) => [index > 0 && ", ", taskLink(id)]),
+  });
+  return listCard("Workers", workers, rows);
+}
+
+/** @param {Record<string, number> | undefined} counts */
+function stagesWith(counts) {
+  if (!counts) return STAGES;
+  /** @type {Record<string, number>} */
+  const all = {
+    ...counts,
+    "": counts.waits + counts.ready + counts.held + counts.later + counts.dead,
+  };
+  return Object.fromEntries(
+    Object.entries(STAGES).map(([label, stage]) => [
+      stage in all ? `${label} ${number(all[stage])}` : label,
+      stage,
+    ]),
+  );
+}
 
 function groupsCard() {
-  const groups = query("task_groups", { limit: GROUPS_SHOWN }).data?.groups ?? [];
+  const groups = query("task_groups", { limit: ROWS_SHOWN }).data?.groups ?? [];
   const rows = table(groups, (row) => row.group, {
-    Group: (row) => row.group,
+    Group: (row) => h("a", { href: linkWith({ group: row.group, after: "" }) }, row.group),
     State: (row) => badge(row.state),
     Running: (row) => `${row.running}${row.concurrency ? ` of ${row.concurrency}` : ""}`,
     Waiting: (row) => String(row.waiting),
     Rate: (row) => row.rates.join(", "),
+    Opens: (row) => row.next_start_at && timeUntil(row.next_start_at),
     Action: ({ group, state }) =>
       state === "paused"
         ? actionButton("Resume group", () => act("task_resume", { group }, `Resumed ${group}.`))
         : actionButton("Pause group", () => act("task_pause", { group }, `Paused ${group}.`)),
   });
-  const title = groups.length < GROUPS_SHOWN ? "Groups" : `First ${GROUPS_SHOWN} groups`;
-  return groups.length > 0 && card(title, rows);
+  return listCard("Groups", groups, rows);
 }
 
 export function tasks() {
-  const { id, match, after, state = "active", order = "oldest" } = route().params;
+  const { id, match, after, group, state = "active", order = "oldest" } = route().params;
   if (id) return [backLink("All tasks"), taskPage(id)];
-  const args = { search: match, state, order, after };
-  const list = listing(query("task_page", args, { keep: true }), {
+  const page = query("task_page", { search: match, state, order, after, group }, { keep: true });
+  const list = listing(page, {
     idOf: (row) => row.id,
     columns: {
       Task: (row) => itemLink(row.id, row.id),
@@ -51,5 +96,24 @@ export function tasks() {
     },
     none: empty("No unfinished tasks", "Add one:", "waggle task add 'count the words'"),
   });
-  return [filters("Filter by id or title", STAGES, ORDERS), list, groupsCard()];
+  const byGroup = h("input", {
+    key: "group",
+    type: "text",
+    placeholder: "Group",
+    "aria-label": "Filter by group",
+    value: group ?? "",
+    oninput: (event) => setParams({ group: event.target.value, after: "" }),
+  });
+  const retryAll = () =>
+    confirm("Retry all dead tasks that match the filters, also on other pages?") &&
+    act("task_retry_all", { search: match, group }, "The dead tasks are back in the queue.");
+  const hasDead = page.data?.items.some((row) => row.state === "dead");
+  const counts = query("task_counts", { group }, { keep: true }).data;
+  const more = [byGroup, hasDead && actionButton("Retry all dead", retryAll)];
+  return [
+    filters("Filter by id or title", stagesWith(counts && { ...counts }), ORDERS, more),
+    list,
+    workersCard(),
+    groupsCard(),
+  ];
 }
