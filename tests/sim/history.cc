@@ -421,12 +421,14 @@ void History::check_untouched(const RecordRow& row, const Record& before, const 
 
 void History::check_ruled(const RecordRow& row, const std::string& what) {
   const std::string& key = row.key.value();
+  tasks_.set_steady_clock(chronicle_->steady_clock);
   if (is_claim_key(key)) {
     const std::optional<Claim> claim = claim_of(row.key, *row.record);
     const auto held = claims_.held().find(std::string(pattern_of(key)));
     const bool granted =
         claim && (held == claims_.held().end() || held->second.token != claim->token);
-    if (granted && is_task_key(claim->pattern)) tasks_.take_claim(*claim, found_);
+    if (granted && is_task_key(claim->pattern))
+      tasks_.take_claim(*claim, row.record->commit_wall_millis, found_);
     if (is_task_key(pattern_of(key))) tasks_.take_attempt(row.key, *row.record, found_);
     claims_.take(row.key, *row.record, timeline_->now(), found_);
     return;

@@ -68,6 +68,7 @@ struct Chronicle {
   std::map<std::string, Cursor> ever_committed;  // by the id of the write, its newest commit
   std::map<std::string, std::set<ConflictId>> ever_parked;  // by the id of the write
   bool ran_out_of_room = false;                             // on the disk or in memory
+  bool steady_clock = false;  // the coordinator's wall clock keeps true time
 
   // Empty: there never was such a state.
   [[nodiscard]] std::optional<Hash128> digest_at(Cursor cursor) const {

@@ -95,6 +95,11 @@ Plan Plan::drawn(std::uint64_t seed) {
   // Not drawn, so that the seeds that CMakeLists.txt names keep their histories.
   plan.chains_takes = seed % 4 == 1 || seed % 8 == 3;
   plan.detached = seed % 3 == 1;
+  plan.settings = seed % 7 == 5;
+  plan.tasks = plan.tasks || plan.settings;
+  // Rates and pauses can be checked only by a clock that nobody sets.
+  if (seed % 14 == 5)
+    plan.clocks = plan.clocks_of_other_years = plan.clocks_unsteady = plan.clocks_drift = false;
   plan.large_values = seed % 15 == 1 && !plan.tight_limits;
   if (seed % 4 == 1) {
     plan.job_millis = more.chance(1, 2) ? more.between(1, 20) : more.between(100, 600);

@@ -49,6 +49,8 @@ class Chaos {
   }
 
   void begin() {
+    world_.truth().chronicle.steady_clock = !(plan_.clocks || plan_.clocks_of_other_years ||
+                                              plan_.clocks_unsteady || plan_.clocks_drift);
     if (plan_.slow_disk) {
       world_.coordinator_machine().habits().latency_max = random_.between(1, 60);
       for (std::size_t n = 0; n < world_.agents(); ++n)

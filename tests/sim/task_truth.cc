@@ -37,6 +37,7 @@ std::string_view task_outcome(const std::string& id, const FindTask& find) {
 void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, const Claim* claim,
                      const Found& found) {
   const std::string id(task_id_of(key.value()));
+  if (id.contains('/')) return settings_.take(key, record);
   const std::optional<Register> document = register_of(&record);
   const auto before = tasks_.find(id);
   if (!document) {
@@ -58,7 +59,9 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
   const TaskState was = before == tasks_.end() ? TaskState::kOpen : before->second.state;
   const std::optional<TaskReport> report = report_of(by);
   if (before == tasks_.end()) {
-    if (by == nullptr || task->state != TaskState::kOpen || task->attempts != 0)
+    settings_.take_added(*task, tasks_, found);
+    if ((by == nullptr && task->by.value() != kCoordinatorName) ||
+        task->state != TaskState::kOpen || task->attempts != 0)
       found("tasks", fmt::format("{} begins as {}", id, document->bytes));
     effects_.erase(id);
   } else if (was == TaskState::kDone || was == TaskState::kCancelled) {
@@ -105,6 +108,14 @@ void TaskTruth::take_done(const Task& task, const Record& record, const Mutation
 void TaskTruth::take_failed(const Task& before, const Task& task, const Mutation* by,
                             const Found& found) {
   const std::optional<TaskReport> report = report_of(by);
+  if (report && report->throttled) {
+    if (task.attempts != before.attempts || task.state != TaskState::kOpen)
+      found("tasks", fmt::format("{} was throttled, and used an attempt", task.id));
+    if (steady_clock_)
+      settings_.take_throttled(
+          task, task.failures.back().wall_millis + report->retry_after_millis.value_or(0), found);
+    return;
+  }
   const bool for_good = report && !report->retry;
   const bool uncounted =
       had_shortage_ && !for_good && task.retries > 0 && task.attempts == before.attempts;
@@ -116,7 +127,7 @@ void TaskTruth::take_failed(const Task& before, const Task& task, const Mutation
                                task.attempts, task.retries + 1));
 }
 
-void TaskTruth::take_claim(const Claim& claim, const Found& found) const {
+void TaskTruth::take_claim(const Claim& claim, std::int64_t wall_millis, const Found& found) {
   const std::string id(task_id_of(claim.pattern));
   const auto task = tasks_.find(id);
   if (task == tasks_.end() || task->second.state != TaskState::kOpen) {
@@ -124,6 +135,8 @@ void TaskTruth::take_claim(const Claim& claim, const Found& found) const {
           fmt::format("{} is given to {}, and is not open", id, claim.holder.agent.value()));
     return;
   }
+  if (steady_clock_ && claim.handed_by.empty())
+    settings_.take_start(task->second, wall_millis, tasks_, found);
   const auto find = [this](const std::string& other) {
     return tasks_.contains(other) ? std::optional(tasks_.at(other)) : std::nullopt;
   };
@@ -146,10 +159,12 @@ void TaskTruth::take_attempt(const Key& key, const Record& record, const Found& 
       found("tasks", fmt::format("{} is cancelled, and loses its place at once", id));
     return;
   }
-  running_[id] = stopping;
+  // A limit that is lowered lets the running tasks finish.
+  if (!running_.insert_or_assign(id, stopping).second) return;
+  const std::int64_t set = settings_.number(task->second.group, "concurrency");
   const auto in_group = std::ranges::count_if(
       running_, [&](const auto& one) { return tasks_.at(one.first).group == task->second.group; });
-  if (std::cmp_greater(in_group, task->second.concurrency))
+  if (in_group > (set > 0 ? set : task->second.concurrency))
     found("tasks", fmt::format("{} runs, although its group is full", id));
 }
 
@@ -167,6 +182,7 @@ void TaskTruth::clear() {
   tasks_.clear();
   effects_.clear();
   running_.clear();
+  settings_ = {};
 }
 
 }  // namespace waggle::sim

@@ -16,6 +16,7 @@
 #include "features/tasks/task.h"
 #include "protocol/mutation.h"
 #include "protocol/record.h"
+#include "tests/sim/setting_truth.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {
@@ -33,13 +34,14 @@ class TaskTruth {
   void take(const Key& key, const Record& record, const Mutation* by, const Claim* claim,
             const Found& found);
   // A claim was granted that nobody held before.
-  void take_claim(const Claim& claim, const Found& found) const;
+  void take_claim(const Claim& claim, std::int64_t wall_millis, const Found& found);
   // Of the key of a task's claim. A cancelled attempt must keep its place in its group.
   void take_attempt(const Key& key, const Record& record, const Found& found);
   // Of any other key.
   void take_write(const Key& key, const Record& record, const Found& found);
   // A failure uses no attempt if a write of the task's holder found no room.
   void note_shortage() { had_shortage_ = true; }
+  void set_steady_clock(bool steady) { steady_clock_ = steady; }
   void clear();
 
  private:
@@ -54,6 +56,8 @@ class TaskTruth {
   std::map<std::string, Task> tasks_;
   std::map<std::string, Effect> effects_;
   std::map<std::string, bool> running_;  // tasks of a group, and whether each is stopping
+  SettingTruth settings_;
+  bool steady_clock_ = false;
   bool had_shortage_ = false;
 };
 

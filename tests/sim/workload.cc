@@ -384,7 +384,12 @@ std::string Workload::task_document(const std::string& id, const std::vector<Cha
   constexpr const char* kNeeds[] = {"", R"(,"needs":["x"])", R"(,"needs":["x","y"])"};
   text += kNeeds[random_.below(3)];
   text += fmt::format(R"(,"priority":{})", random_.between(-2, 2));
-  if (random_.chance(1, 3)) text += R"(,"group":"g","concurrency":1)";
+  if (plan_.settings && random_.chance(2, 3)) {
+    constexpr const char* kRates[] = {"", "", R"(,"rate":"1/2s")", R"(,"rate":"2/5s")"};
+    text += fmt::format(R"(,"group":"api"{})", kRates[random_.below(4)]);
+  } else if (random_.chance(1, 3)) {
+    text += R"(,"group":"g","concurrency":1)";
+  }
   if (!seen.empty() && random_.chance(1, 3)) {
     const Change& one = seen[random_.below(seen.size())];
     text += fmt::format(R"(,"after":["{}"])", task_id_of(one.key.value()));
@@ -414,7 +419,10 @@ Command Workload::work_on(const std::string& key) {
   if (random_.chance(1, 5)) return cancellation(Key(key));
   std::string report = random_.chance(1, 3) ? R"({"state":"failed","retry":false})"
                                             : R"({"state":"failed","why":"so"})";
-  if (random_.chance(2, 3)) {
+  if (plan_.settings && random_.chance(1, 4)) {
+    report = fmt::format(R"({{"state":"failed","throttled":true,"retry_after_ms":{}}})",
+                         random_.below(3'000));
+  } else if (random_.chance(2, 3)) {
     report = R"({"state":"done","result":)" +
              (plan_.detached ? task_member(task_id_of(key), "result") : fmt::to_string(++values_));
     if (random_.chance(2, 3)) {
@@ -448,12 +456,40 @@ ClaimCommand Workload::take_task() {
   return command;
 }
 
+// A change of the group "api", or of one of two schedules.
+WriteCommand Workload::setting() {
+  constexpr const char* kOfGroup[] = {
+      R"({"state":"limited","rates":["1/2s"]})",
+      R"({"state":"limited","rates":["2/s","3/5s"],"concurrency":2})",
+      R"({"state":"limited","clear":true})",
+      R"({"state":"paused","for_ms":1500})",
+      kPauseReport,
+      kResumeReport,
+      kResumeReport};
+  constexpr const char* kOfSchedule[] = {
+      R"({"state":"added","schedule":{"every":2500,"overlap":true,"task":{"title":"t"}}})",
+      R"({"state":"added","schedule":{"every":700,"task":{"title":"t","group":"api"}}})",
+      R"({"state":"run"})",
+      kPauseReport,
+      kResumeReport,
+      kResumeReport};
+  const bool of_group = random_.chance(1, 2);
+  const Key key =
+      of_group ? task_group_key("api") : Key(fmt::format("{}s{}", kScheduleKeys, random_.below(2)));
+  Op op = PutOp{ContentType::kJson, of_group ? kOfGroup[random_.below(std::size(kOfGroup))]
+                                             : kOfSchedule[random_.below(std::size(kOfSchedule))]};
+  if (!of_group && random_.chance(1, 8)) op = DeleteOp{};
+  return {{}, {entry(key, std::move(op))}};
+}
+
 Command Workload::task(const Agent& agent) {
+  if (plan_.settings && random_.chance(1, 6)) return setting();
   std::vector<std::string> held;
   for (const auto& [pattern, own] : agent.claims().held())
     if (is_task_key(pattern)) held.push_back(pattern);
   if (!held.empty() && random_.chance(2, 3)) return work_on(held[random_.below(held.size())]);
-  const std::vector<Change> seen = agent.view_all(fmt::format("{}*", kTaskKeys));
+  std::vector<Change> seen = agent.view_all(fmt::format("{}*", kTaskKeys));
+  std::erase_if(seen, [](const Change& one) { return task_id_of(one.key.value()).contains('/'); });
   if (random_.chance(1, 2)) return take_task();
   WriteCommand write;
   if (!seen.empty() && random_.chance(1, 4)) {

@@ -54,6 +54,7 @@ class Workload {
   [[nodiscard]] ClaimCommand claim(const Agent& agent);
   [[nodiscard]] Entry decision(const Agent& agent, const AgentId& id);
   [[nodiscard]] std::string proposal();
+  [[nodiscard]] WriteCommand setting();
   [[nodiscard]] Command task(const Agent& agent);
   [[nodiscard]] std::string task_document(const std::string& id, const std::vector<Change>& seen);
   [[nodiscard]] WriteCommand cancellation(const Key& task);
