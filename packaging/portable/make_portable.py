@@ -54,7 +54,10 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
     scripts = metadata.with_suffix(".data") / "scripts"
     scripts.mkdir(parents=True)
 
-    module = Path(shutil.copy(build / f"bindings/python/waggle/_native{suffix}", package))
+    module = package / f"_native{suffix}"
+    built = build / "bindings/python/waggle" / module.name
+    # In a cross-build, CMake does not ask the interpreter for its suffix.
+    shutil.copy(built if built.exists() else built.with_name("_native.so"), module)
     soname = output("patchelf", "--print-soname", build / "bindings/cpp/libwaggle.so").strip()
     library = Path(shutil.copy(build / "bindings/cpp" / soname, package))
     program = Path(shutil.copy(build / "cli/waggle", scripts))

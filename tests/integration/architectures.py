@@ -21,7 +21,7 @@ class Architectures(compat.Compat):
         self.out("state", "put", "floats", json.dumps(FLOATS), "--type", "json")
         for number, place in enumerate((48.137154, -33.8688, 0.1)):
             self.out("presence", "set", f"e{number}", "--space", "earth", "--durable",
-                     "--lat", place, "--lon", 3.7 * place)
+                     "--type", "static", "--lat", place, "--lon", 3.7 * place)
         agents = [self.join(which, f"voter{n}") for n, which in enumerate((THIS, OTHER, OTHER))]
         for agent in agents:
             agent.ask(op="offer", key="reading", value={"values": FLOATS}, id=1)
@@ -31,7 +31,7 @@ class Architectures(compat.Compat):
             agent.wait()
 
     def observe(self):
-        near = self.json("presence", "near", "--space", "earth", "--lat", 52.52, "--lon", 13.4,
+        near = self.json("presence", "near", "--space", "earth", "--at", "52.52,13.4",
                          "--radius", 2e7)
         self.assertEqual(len(near["entities"]), 3)
         return (self.json("status")["swarms"][0]["digest"], self.out("state", "get", "floats"),
@@ -60,7 +60,7 @@ class Architectures(compat.Compat):
         self.check_moving(OTHER, THIS)
 
     def test_agents_of_the_other_architecture_count_words_through_kills(self):
-        subprocess.run([DEMO, "--program", THIS, "--agents", "4"], check=True, timeout=900)
+        subprocess.run([DEMO, "--program", THIS, "--agents", "5"], check=True, timeout=900)
 
 
 def load_tests(loader, tests, pattern):

@@ -12,6 +12,7 @@ DEV = """#!/bin/sh
 echo "$*" >>build/calls
 [ ! -e build/fault ] || . build/fault
 """
+PACKAGE = "package --python 3.11 --python 3.12 --python 3.13 --python 3.14"
 
 
 class Release(unittest.TestCase):
@@ -53,9 +54,9 @@ class Release(unittest.TestCase):
             self.assertRegex(self.done.stderr, rf"step {step} passed in \d+ min \d+ s")
             self.assertRegex(self.done.stdout, rf"{step} +passed .* \d+ min \d+ s")
         self.assertEqual(self.release(), [])
-        self.assertEqual(self.release("--again", "package"), ["package"])
+        self.assertEqual(self.release("--again", "package"), [PACKAGE])
         self.commit()
-        self.assertEqual(self.release("package"), ["package"])
+        self.assertEqual(self.release("package"), [PACKAGE])
 
     def test_a_step_resumes_with_the_part_that_failed(self):
         self.fault.write_text('[ "$(wc -l <build/calls)" -lt 3 ]')
@@ -71,12 +72,12 @@ class Release(unittest.TestCase):
 
     def test_a_step_does_not_count_if_the_checkout_changed_meanwhile(self):
         self.fault.write_text("touch edited")
-        self.assertEqual(self.release("package", status=1), ["package"])
+        self.assertEqual(self.release("package", status=1), [PACKAGE])
         self.assertEqual(self.release("package", status=1), [])
         self.assertIn("commit any changes", self.done.stderr)
         self.fault.unlink()
         (self.root / "edited").unlink()
-        self.assertEqual(self.release("package"), ["package"])
+        self.assertEqual(self.release("package"), [PACKAGE])
 
     def test_an_unknown_step_is_refused_before_any_runs(self):
         self.assertEqual(self.release("package", "simulate", status=2), [])

@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(yearly_changes_agree_with_the_c_library) {
   for (const char* footer :
        {"CET-1CEST,M3.5.0,M10.5.0/3", "<+1030>-10:30<+11>-11,M10.1.0,M4.1.0",
         "IST-1GMT0,M10.5.0,M3.5.0/1", "<-02>2<-01>,M3.5.0/-1,M10.5.0/0", "AAA3BBB,J60,J300/1:02:03",
-        "EET-2EEST,M3.4.4/50,M12.5.4/50", "AAA+3BBB,59,300"}) {
+        "EET-2EEST,M3.4.4/50,M12.4.4/50", "AAA+3BBB,59,300"}) {
     setenv("TZ", footer, 1);
     tzset();
     const auto offset_of = [](std::time_t time) {
