@@ -20,7 +20,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
       tasks(step, ledger, deferred_rows, rules, claims),
-      schedules(step, ledger, deferred_rows, tasks),
+      schedules(step, ledger, access, deferred_rows, tasks),
       proposal_rules(step, ledger, members, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
       mail(step, ledger, members, access),

@@ -26,10 +26,10 @@ namespace waggle::cli {
 // Validated reports to put on a task's key. Empty arguments are left out.
 [[nodiscard]] Result<std::string> task_done_report(std::string_view result_json,
                                                    std::string_view writes_json);
-// `why` and `output` may be any bytes; the start of one and the end of the other are kept.
 // Converts the task's "deadline" and "backoff", if they are durations, to the fields in
 // milliseconds.
 [[nodiscard]] Result<Json> with_task_durations(Json task);
+// `why` and `output` may be any bytes; the start of one and the end of the other are kept.
 [[nodiscard]] Result<std::string> task_failed_report(
     std::string_view why, bool retry, std::optional<std::int64_t> retry_after_millis = {},
     std::string_view output = {}, bool throttled = false);

@@ -91,6 +91,7 @@ class TaskWorker {
 
   int work() {
     bool all_done = true;
+    bool throttled_left = false;
     std::string_view outcome;
     while (reserve_task()) {
       if (outcome == "given back" || outcome == "lost") run_.pause(limits::kFreeEndingPause);
@@ -100,6 +101,7 @@ class TaskWorker {
       if (!taken) return fail(taken.error(), line_.json);
       const bool none = taken->code == Code::kNotFound || taken->code == Code::kTimeout;
       if (none && tally_.worked && index_ == 0 && taken->held_back) say(taken->text);
+      if (none && !taken->held_back) throttled_left = false;
       if (none && (tally_.worked || index_ > 0)) break;
       const bool ended = taken->reason == Reason::kStaleToken;
       if (!ended && exit_code(taken->code) != 0)
@@ -108,10 +110,11 @@ class TaskWorker {
       outcome = ended ? end_in_transit(*taken) : run_attempt(*taken);
       print_outcome(outcome);
       all_done = all_done && (outcome == "done" || outcome == "throttled");
+      throttled_left = throttled_left || outcome == "throttled";
       if (run_.signal() != 0) return run_.signalled();
       if (fatal_exit_code_ != 0) return fatal_exit_code_;
     }
-    return all_done ? kExitDone : kExitFailure;
+    return all_done && !throttled_left ? kExitDone : kExitFailure;
   }
 
  private:
@@ -343,8 +346,7 @@ class TaskWorker {
         const Result<Task> current =
             recover_task(attempt_.task_id, document ? document->bytes : "");
         attempt_.reported = own_report(current);
-        attempt_.throttled = attempt_.reported == TaskState::kOpen && !current->failures.empty() &&
-                             current->failures.back().throttled;
+        attempt_.throttled = attempt_.reported == TaskState::kOpen && current->was_throttled();
         attempt_.cancelled = current && current->state == TaskState::kCancelled;
         if (attempt_.claim_unreadable && current && current->state == TaskState::kOpen &&
             current->attempts == attempt_.earlier_failures && !attempt_.throttled)

@@ -148,7 +148,7 @@ std::string closed_group_text(const Diagnosis& diagnosis, const std::string& nam
   if (group.reached == 0)
     return fmt::format(
         "group {} {}, for another {}", quoted_name(name),
-        group.settings.throttled ? "waits because a worker was throttled" : "is paused",
+        group.settings.throttled ? "is throttled at a worker's request" : "is paused",
         time_left_text(left.count));
   const TaskQueue::Limit limit = group.rates_in_force().at(group.reached);
   return fmt::format("group {} is at its rate limit of {}{}, for another {}", quoted_name(name),

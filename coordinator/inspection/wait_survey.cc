@@ -117,8 +117,11 @@ class WaitSurvey {
       node.text = fmt::format("task {} was started {} times without being completed",
                               quoted_name(task_id_of(key)), run.starts);
       const auto task = swarm_.tasks.active().find(task_id_of(key));
-      if (run.repeated && is_visible(*run.repeated) && task != swarm_.tasks.active().end() &&
-          std::cmp_less(task->second.attempts + 1, run.starts))
+      const bool is_active = task != swarm_.tasks.active().end();
+      if (is_active && task->second.was_throttled())
+        node.text += "; its workers report that they are throttled";
+      else if (run.repeated && is_visible(*run.repeated) && is_active &&
+               std::cmp_less(task->second.attempts + 1, run.starts))
         node.text += fmt::format(
             "; {} gives it back without a failure, as a worker does that keeps being stopped or "
             "cannot start its command",

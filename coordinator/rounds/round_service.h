@@ -27,8 +27,7 @@ class RoundService {
         swarms_(swarms),
         rounds_(step.options().policies),
         reports_(step, swarms),
-        scheduler_(step.options().schedules, step.store().schedules,
-                   step.options().limits.rounds > 0 ? step.options().limits.rounds : SIZE_MAX) {}
+        scheduler_(step.options().schedules, step.store().schedules) {}
 
   void restore() {
     reports_.restore();

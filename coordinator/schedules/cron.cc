@@ -109,7 +109,7 @@ Result<Cron> Cron::parse(std::string_view expression, std::string_view zone) {
   if (!words.empty() &&
       (presence::check_time_zone(words.front()) || presence::check_time_zone(words.back())))
     return failed(Code::kRejected,
-                  "cron: give the zone as `time_zone`, or begin with CRON_TZ=ZONE");
+                  "cron: give the time zone separately, or begin with CRON_TZ=ZONE");
   if (words.size() != fields.size())
     return failed(Code::kRejected,
                   fmt::format("cron: expected 5 fields (minute, hour, day of month, month, day of "

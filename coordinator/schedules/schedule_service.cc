@@ -104,6 +104,12 @@ Outcome ScheduleService::apply(const Session& session, const Mutation& mutation,
   }
   ledger_.commit({{entry.key, ledger_.system_record(std::move(value), {})}}, author);
   on_records_changed();
+  const char* const action = std::holds_alternative<DeleteOp>(entry.op) ? "removed"
+                             : record.schedule != before.schedule       ? "added"
+                             : record.request != before.request         ? "ran"
+                             : record.paused                            ? "paused"
+                                                                        : "resumed";
+  access_.audit_admin(session, "schedule", fmt::format("{} the schedule '{}'", action, name));
   Outcome outcome = ledger_.committed();
   if (record.request && record.request != before.request && !find(name)->task.empty())
     outcome.text = fmt::format("added the task '{}'", requested_task_id(name, record.request));

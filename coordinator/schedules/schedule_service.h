@@ -14,6 +14,7 @@
 #include <string_view>
 #include <utility>
 
+#include "coordinator/admission/access_control.h"
 #include "coordinator/schedules/scheduler.h"
 #include "coordinator/tasks/task_service.h"
 
@@ -21,8 +22,9 @@ namespace waggle::coord {
 
 class ScheduleService final : public SwarmService, public KeyspaceHandler {
  public:
-  ScheduleService(StepContext& step, Ledger& ledger, DeferredRows& rows, TaskService& tasks)
-      : step_(step), ledger_(ledger), rows_(rows), tasks_(tasks) {}
+  ScheduleService(StepContext& step, Ledger& ledger, AccessControl& access, DeferredRows& rows,
+                  TaskService& tasks)
+      : step_(step), ledger_(ledger), access_(access), rows_(rows), tasks_(tasks) {}
 
   [[nodiscard]] const ScheduleRecords& records() const { return records_; }
   // The configured or added schedule of that name, or null.
@@ -53,6 +55,7 @@ class ScheduleService final : public SwarmService, public KeyspaceHandler {
 
   StepContext& step_;
   Ledger& ledger_;
+  AccessControl& access_;
   DeferredRows& rows_;
   TaskService& tasks_;
   ScheduleRecords records_;

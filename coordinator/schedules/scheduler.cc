@@ -62,8 +62,7 @@ std::string requested_task_id(const std::string& name, Revision request) {
 }
 
 Scheduler::Scheduler(const std::vector<Schedule>& schedules,
-                     const std::vector<StoredSchedule>& stored, std::size_t rounds_at_once)
-    : rounds_at_once_(rounds_at_once) {
+                     const std::vector<StoredSchedule>& stored) {
   for (const Schedule& schedule : schedules) {
     const auto found = std::ranges::find(stored, schedule.name, &StoredSchedule::name);
     add_timer(std::make_shared<const Schedule>(schedule),
@@ -234,7 +233,7 @@ void Scheduler::follow_clocks(Instant now, std::int64_t wall_millis) {
 bool Scheduler::has_room(const Timer& timer) const {
   const auto running = running_.find(timer.schedule->swarm);
   return timer.info.adds_tasks() || running == running_.end() ||
-         running->second.size() < rounds_at_once_;
+         running->second.size() < limits::kOpenRounds;
 }
 
 std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_millis) {
@@ -243,9 +242,11 @@ std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_mil
   if (now < *wake_) return started;
   for (const auto& [index, timer] : timers_)
     if (!timer.info.adds_tasks() && timer.next_start() <= now) started.push_back(index);
-  // Those that have waited longest for room go first.
-  std::ranges::stable_sort(started, {},
-                           [this](std::size_t index) { return timers_.at(index).next_start(); });
+  // Room goes by priority, and then to those that have waited longest.
+  std::ranges::stable_sort(started, {}, [this](std::size_t index) {
+    const Timer& timer = timers_.at(index);
+    return std::pair(-static_cast<int>(timer.schedule->priority), timer.next_start());
+  });
   std::erase_if(started, [this](std::size_t index) {
     Timer& timer = timers_.at(index);
     if (!has_room(timer)) return true;

@@ -42,10 +42,9 @@ using ScheduleRecords = std::map<std::string, ScheduleRecord>;  // by name
 class Scheduler {
  public:
   // A configured schedule continues from the stored one with the same name and swarm. Beyond
-  // `rounds_at_once` in a swarm, due rounds wait.
+  // limits::kOpenRounds in a swarm, due rounds wait.
   explicit Scheduler(const std::vector<Schedule>& schedules,
-                     const std::vector<StoredSchedule>& stored = {},
-                     std::size_t rounds_at_once = SIZE_MAX);
+                     const std::vector<StoredSchedule>& stored = {});
 
   // Follows all of the swarm's records. A configured schedule hides an added one of its name.
   void apply(const SwarmId& swarm, const ScheduleRecords& records, Instant now,
@@ -122,7 +121,6 @@ class Scheduler {
 
   std::map<std::size_t, Timer> timers_;  // by index
   std::size_t next_index_ = 0;
-  std::size_t rounds_at_once_;
   std::map<SwarmId, std::set<std::size_t>> running_;
   std::optional<Instant> wake_;     // empty after a change
   bool configured_changed_ = true;  // the configuration may differ from the stored schedules

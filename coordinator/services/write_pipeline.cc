@@ -416,7 +416,9 @@ Purpose WritePipeline::purpose_of(const Session& session, const Mutation& mutati
   const Key& key = mutation.entries.front().key;
   const bool is_task = is_task_key(key.value());
   const bool is_report = is_task && register_in(ledger_.find(key).get()) != nullptr;
-  if (is_report || key.value().starts_with(kTaskGroupKeys) || key.value().starts_with(kVoteKeys))
+  const auto* put = std::get_if<PutOp>(&mutation.entries.front().op);
+  if (is_report || (is_task && put != nullptr && put->bytes == kPauseReport) ||
+      key.value().starts_with(kTaskGroupKeys) || key.value().starts_with(kVoteKeys))
     return Purpose::kFinish;
   const bool is_mail = key.value().starts_with(kMailKeys);
   if (works_on_task(session, keys_.gate().claims(),

@@ -1,6 +1,7 @@
 // Keeps the settings and the recent starts of groups. Settings are a record. Starts are auxiliary
 // rows, which share the sync of their grant and are not sent to replicas.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -9,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/glob.h"
 #include "base/json/document_fields.h"
 #include "base/parse_number.h"
 #include "base/text.h"
@@ -51,6 +53,14 @@ Outcome TaskService::write_group(const Session& session, const Key& key, std::st
   };
   if (*settings == before) return with_remark(ledger_.unchanged());
   if (auto refusal = check_settings(group, *settings)) return *std::move(refusal);
+  const auto is_counted = [&](Rate rate) {
+    return queue_.starts().contains({group, rate.window_millis});
+  };
+  if (queue_.starts().size() >= limits::kTaskGroups && settings->rates != before.rates &&
+      !std::ranges::all_of(settings->rates, is_counted))
+    return ledger_.refusal(
+        key, Code::kRejected, Reason::kTooMany,
+        fmt::format("{} rates have recent starts, which is the limit", limits::kTaskGroups));
   ledger_.commit({set_group(group, *settings, actor_of(session))}, author);
   Outcome outcome = with_remark(ledger_.committed());
   serve_waiters();
@@ -111,8 +121,8 @@ bool TaskService::throttle_group(const std::string& group, std::int64_t millis, 
   GroupSettings settings = queue_.settings_of(group);
   const Instant until = step_.now() + Millis{std::min(millis, limits::kThrottleMillisMax)};
   if (until > settings.paused_until) {
+    settings.throttled = !settings.is_paused(step_.now());
     settings.paused_until = until;
-    settings.throttled = true;
     if (check_settings(group, settings)) return false;
     changes.push_back(set_group(group, settings, by));
   }
@@ -127,14 +137,34 @@ void TaskService::explain_old_worker(const WaitingClaim& wanted, ClaimResult& an
   answer.text = "this worker is too old for the ready tasks, whose ids have a ':'; upgrade it";
 }
 
+bool TaskService::waits_alone(const std::string& id) const {
+  const auto found = active_.find(id);
+  if (found == active_.end()) return false;
+  const Task& task = found->second;
+  return task.state == TaskState::kOpen && task.was_throttled() &&
+         task.retry_wall_millis > step_.wall_millis();
+}
+
 void TaskService::explain_held_back(const WaitingClaim& wanted, ClaimResult& answer) {
   explain_old_worker(wanted, answer);
   if (answer.held_back) return;
   const Session* const worker = step_.sessions().by_id(wanted.session);
+  const auto is_visible = [&](const std::string& id) {
+    return worker != nullptr && worker->rights->allows(Act::kRead, task_key(id).value());
+  };
   const QueuedTask* const task = queue_.held_back(wanted, step_.now());
-  if (task == nullptr || worker == nullptr ||
-      !worker->rights->allows(Act::kRead, task_key(task->id).value()))
+  if (task == nullptr || !is_visible(task->id)) {
+    const auto alone = std::ranges::find_if(throttled_, [&](const std::string& id) {
+      return waits_alone(id) && glob_match(wanted.wanted.pattern, task_key(id).value()) &&
+             std::ranges::includes(wanted.can, active_.at(id).needs) && is_visible(id);
+    });
+    if (alone == throttled_.end()) return;
+    answer.held_back = true;
+    answer.text =
+        fmt::format("tasks are held back: '{}' is throttled for another {} s", *alone,
+                    (active_.at(*alone).retry_wall_millis - step_.wall_millis() + 999) / 1'000);
     return;
+  }
   const TaskQueue::Group& group = queue_.groups().at(task->group);
   answer.held_back = true;
   std::string reason = "is paused; see `waggle task resume`";

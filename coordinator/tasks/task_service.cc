@@ -200,6 +200,8 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
     ++task.attempts;
     without_room_since_.erase(task.id);
   }
+  // A run of throttled attempts is one entry, so that it does not displace the real failures.
+  if (report.throttled && task.was_throttled()) task.failures.pop_back();
   if (!task.failures.empty()) task.failures.back().output.clear();
   task.failures.push_back(
       {by, step_.wall_millis(), std::move(report.why), std::move(report.output), report.throttled});
@@ -221,6 +223,7 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
         std::max(report.retry_after_millis.value_or(backoff_of(task)), min_delay_millis);
     task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
     queue_.give_back(task.id, ready_at(step_.now(), std::max(backoff, room_millis)));
+    if (report.throttled && backoff > 0) throttled_.insert(task.id);
     step_.count(report.throttled ? "tasks_throttled" : "tasks_failed");
   }
   changes.push_back(task_change(task));
@@ -326,6 +329,7 @@ void TaskService::sweep() {
   follow_wall_clock();
   evict_ended();
   forget_old_starts();
+  std::erase_if(throttled_, [this](const std::string& id) { return !waits_alone(id); });
   if (step_.may_delete()) end_pauses();
   ledger_.capacity().forget_past_shortage();
   if (retry_with_room_at_ <= step_.now() && !ledger_.capacity().is_short()) {
@@ -402,6 +406,7 @@ void TaskService::remember(Task task) {
   task.body.reset();
   if (needs_new_format(task) && ++new_format_tasks_ == 1) store_format_mark();
   for (const std::string& dependency : task.after) pin(dependency);
+  if (task.was_throttled()) throttled_.insert(task.id);
   const std::string id = task.id;
   active_.emplace(id, std::move(task));
 }

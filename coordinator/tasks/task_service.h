@@ -191,6 +191,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void store_starts(const StartWindows::value_type& window);
   void forget_old_starts();
   void restore_groups();
+  // Whether the task waits for the delay of a throttled attempt, apart from its group.
+  [[nodiscard]] bool waits_alone(const std::string& id) const;
   // Keeps older coordinators from opening the store while they would ignore a limit or a pause, or
   // drop a task.
   void store_format_mark();
@@ -227,6 +229,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::size_t dead_count_ = 0;
   std::size_t new_format_tasks_ = 0;  // in active_; see store_format_mark()
   std::size_t settings_in_new_format_ = 0;
+  std::set<std::string> throttled_;  // tasks that may still wait alone; see waits_alone()
   std::set<std::pair<Instant, std::string>> pause_ends_;  // with their groups
   std::vector<std::string> blocked_;                      // see take_blocked()
   std::set<std::string> stopping_;                        // see await_stop()

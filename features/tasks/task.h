@@ -80,6 +80,9 @@ struct Task {
   FenceToken reported_under;  // of the last attempt that reported its end itself
   std::optional<Json> result;
 
+  [[nodiscard]] bool was_throttled() const {
+    return !failures.empty() && failures.back().throttled;
+  }
   friend bool operator==(const Task&, const Task&) = default;
 };
 

@@ -3,7 +3,6 @@
 #include "ops/queries/tasks.h"
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <utility>
 
@@ -91,7 +90,7 @@ Status build_task_done(Request& request) {
 Status build_task_fail(Request& request) {
   const Arguments& arguments = request.arguments;
   std::optional<std::int64_t> delay;
-  if (arguments.has("retry_after")) {
+  if (!arguments.text("retry_after").empty()) {  // an absent header is empty in a shell
     const auto millis = parse_delay(arguments.text("retry_after"), SystemClock().now().wall_millis);
     if (!millis) return wrong(R"("retry_after": )" + millis.error().text);
     delay = *millis;
@@ -134,15 +133,19 @@ Status set_group_write(Request& request, const std::string& report) {
 }
 
 Status build_task_pause(Request& request) {
-  Json report = Json::object({{"state", "paused"}});
-  if (request.arguments.has("duration")) report.set("for_ms", request.arguments.millis("duration"));
-  return set_group_write(request, report.canonical());
+  if (!request.arguments.has("duration")) return set_group_write(request, kPauseReport);
+  const std::int64_t millis = request.arguments.millis("duration");
+  if (millis == 0) return wrong(R"("duration" must be more than 0)");
+  return set_group_write(request,
+                         Json::object({{"state", "paused"}, {"for_ms", millis}}).canonical());
 }
 
 Status build_task_limit(Request& request) {
   const Arguments& arguments = request.arguments;
   Json report = Json::object({{"state", "limited"}});
   if (arguments.flag("clear")) report.set("clear", true);
+  for (const std::string& rate : arguments.texts("rate"))
+    if (const Result<Rate> read = parse_rate(rate); !read) return to_status(read);
   if (arguments.has("rate")) report.set("rates", json_texts(arguments.texts("rate")));
   if (arguments.has("concurrency")) report.set("concurrency", arguments.natural("concurrency"));
   if (report.members().size() == 1) return wrong(R"(give "rate", "concurrency" or "clear")");
@@ -243,10 +246,13 @@ Result<Reply> call_task_retry_all(ClientExecutor& executor, const Request& reque
 
 Status build_task_cancel_all(Request& request) {
   Arguments& arguments = request.arguments;
-  const auto is_given = [&](const char* name) { return !arguments.text(name).empty(); };
-  if (!arguments.flag("all") && !arguments.has("stage") &&
-      std::ranges::none_of(std::array{"of", "title", "search", "why", "group", "needs", "by"},
-                           is_given))
+  bool filtered = arguments.has("stage");
+  for (const char* name : {"of", "title", "search", "why", "group", "needs", "by"}) {
+    if (arguments.has(name) && arguments.text(name).empty())
+      return wrong(fmt::format(R"("{}" is empty, so it would match every task)", name));
+    filtered = filtered || arguments.has(name);
+  }
+  if (!filtered && !arguments.flag("all"))
     return wrong(R"(give a filter such as "group", or "all" to cancel every open and dead task)");
   arguments.erase("all");
   return build_task_list(request);
@@ -396,13 +402,14 @@ std::vector<Operation> task_rows() {
             Parameter{"retry", kFlag, "--no-retry",
                       "Without a retry, the task is marked dead at once"}
                 .defaults_to(true),
-            {"retry_after", kString, "--retry-after TIME",
-             "Delay before the next attempt: a duration, or a Retry-After header's value"},
+            Parameter{"retry_after", kString, "--retry-after TIME",
+                      "Delay before the retry: a duration or a Retry-After header"}
+                .may_be_empty(),
             Parameter{"output", kString, "--output TEXT",
                       "The work's output; its last 4 KiB are stored"}
                 .may_be_empty(),
             {"throttled", kFlag, "--throttled",
-             "A rate limit refused the work: use no attempt, and let the whole group wait"}},
+             "Rate limited: use no attempt, and let the group wait"}},
        .example = R"({"task_id":"fetch","why":"timeout"})",
        .cli_example = "fetch --why timeout --token 7",
        .build = build_task_fail,

@@ -6,7 +6,7 @@ import program
 
 FILE = '[[schedule]]\nname = "file"\ncron = "CRON_TZ=Asia/Tokyo 0 9 1 1 *"\n'
 THROTTLE = f"""test -e seen && exit; touch seen
-    '{program.PROGRAM}' task fail "$WAGGLE_TASK" --throttled --retry-after 1; exit 1"""
+    '{program.PROGRAM}' task fail "$WAGGLE_TASK" --throttled --retry-after ""; exit 1"""
 RULES = """
 [[rule]]
 agents = ["worker"]
@@ -32,12 +32,25 @@ class Settings(program.Case):
     def test_a_command_says_that_it_was_throttled(self):
         self.serve()
         self.out("task", "add", "ask", "--id", "ask", "--group", "api", "--retries", 0)
-        done = self.expect(0, "task", "run", "--wait", "30s", "--count", 2, "--", "sh", "-c",
-                           THROTTLE)
+        done = self.expect(0, "task", "run", "--wait", "2s", "--", "sh", "-c", THROTTLE)
         self.assertRegex(done.stderr, "(?s)ask: throttled.*ask: done")
         self.assertIn("throttled", self.out("task", "show", "ask"))
         self.assertIn("not a delay", self.expect(2, "task", "fail", "ask", "--token", 1,
                                                  "--retry-after", "soon").stderr)
+
+    def test_a_worker_that_leaves_a_throttled_task_says_so(self):
+        self.serve()
+        report = f"""'{program.PROGRAM}' task fail "$WAGGLE_TASK" --throttled --retry-after 1h"""
+        for name, group in ("alone", ()), ("grouped", ("--group", "api")):
+            self.out("task", "add", "ask", "--id", name, "--backoff", "0s", *group)
+            self.expect(1, "task", "run", "--of", name, "--count", 1, "--", "false")
+            for _ in range(3):
+                done = self.expect(1, "task", "run", "--of", name, "--", "sh", "-c", report)
+                self.assertIn("tasks are held back", done.stderr)
+                self.out("task", *(("resume", "api") if group else ("retry", name)))
+            failures = self.json("task", "show", name)["failures"]
+            self.assertEqual([one.get("throttled") for one in failures], [None, True])
+        self.assertIn("report that they are throttled", self.waggle("why", "--min-age", "1ms").stdout)
 
     def test_settings_survive_a_kill_and_a_snapshot_which_needs_the_newer_format_for_them(self):
         server = self.serve(config=FILE)
@@ -79,6 +92,15 @@ class Settings(program.Case):
         self.assertEqual(self.out("state", "get", "nest"), "oak")
         self.assertEqual(list(self.schedules()), ["file"])
 
+    def test_a_configured_schedule_can_be_paused_in_a_full_swarm(self):
+        self.serve(config='[limits]\nstate_bytes_max = "1MiB"\n' + FILE)
+        for size in 100_000, 5_000, 1:
+            keys = (f"{size}/{number}" for number in range(100))
+            self.assertTrue(any(self.waggle("state", "put", key, "x" * size).returncode
+                                for key in keys))
+        self.out("schedule", "pause", "file")
+        self.assertTrue(self.schedules()["file"]["paused"])
+
     def test_wrong_changes_of_schedules_say_why(self):
         self.serve(config=FILE)
         for _ in range(2):
@@ -112,13 +134,15 @@ class Settings(program.Case):
 
     def test_changing_a_schedule_needs_permission_to_administer(self):
         (self.directory / "rules.toml").write_text(RULES)
-        self.serve("--access-rules", "rules.toml")
+        self.serve("--access-rules", "rules.toml", "--access-log", "access.log")
         call = {"op": "schedule_add", "name": "s", "task": "t", "every": "1h"}
         worker, admin = self.attached_agent("worker"), self.attached_agent("admin")
         self.assertEqual(worker.ask(**call)["code"], "denied")
         self.assertEqual(admin.ask(**call)["code"], "committed")
         for op in "schedule_pause", "schedule_run", "schedule_remove":
             self.assertEqual(worker.ask(op=op, name="s")["code"], "denied")
+        log = self.directory / "access.log"
+        self.until(lambda: "added the schedule 's'" in log.read_text(), "the log has it")
 
     def test_tasks_are_cancelled_by_filters_with_their_dependents_first(self):
         self.serve()
@@ -127,6 +151,8 @@ class Settings(program.Case):
         self.out("task", "add", "t", "--id", "c", "--group", "h")
         self.out("task", "add", "t", "--id", "d", "--after", "c")
         self.assertIn("give a filter", self.expect(2, "task", "cancel", "--limit", 9).stderr)
+        self.assertIn("is empty", self.attached_agent("a").ask(
+            op="task_cancel_all", stage="ready", group="")["text"])
         self.assertIn("either TASK", self.expect(2, "task", "cancel", "a", "--group", "g").stderr)
         self.assertEqual(self.out("task", "cancel", "--group", "g"), "b\na\n")
         self.assertIn("0 of 1 tasks", self.expect(4, "task", "cancel", "--group", "h").stderr)

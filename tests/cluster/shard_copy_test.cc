@@ -166,7 +166,7 @@ BOOST_AUTO_TEST_CASE(a_standby_measures_the_state_in_its_copy) {
 BOOST_AUTO_TEST_CASE(a_newer_format_is_not_mistaken_for_damage) {
   for (const std::size_t format_byte : {0U, 1U}) {
     std::string record = encode_log_record({});
-    record[format_byte] += 2;  // records say store format 5, and format 6 is read too
+    record[format_byte] += 3;  // records say store format 5, and formats 6 and 7 are read too
     const std::string body = RecordSealer("c", 0, nullptr).seal(entry_place(1, 1), record);
     BOOST_TEST((code_of(standby->apply(1, body)) == Code::kUnsupported));
   }

@@ -77,6 +77,7 @@ BOOST_AUTO_TEST_CASE(a_schedule_is_stalled_while_it_skips_for_a_task_that_is_an_
   bench.pass(3'000);
   BOOST_TEST(!is_stalled());
   bench.now.wall_millis += 3'600'000;
+  bench.pass(1'000);
   BOOST_TEST(is_stalled());
   bench.cancel(kFirst);
   BOOST_TEST(!is_stalled());

@@ -156,15 +156,16 @@ BOOST_AUTO_TEST_CASE(a_node_with_other_zone_rules_does_not_serve_a_due_time_agai
 }
 
 BOOST_AUTO_TEST_CASE(rounds_that_are_due_together_wait_for_room) {
-  std::vector<Schedule> all(3, every_minute());
-  all[1].name = "second";
-  all[2].name = "third";
-  Scheduler scheduler(all, {}, 2);
+  std::vector<Schedule> all(66, every_minute());
+  all.back().priority = Priority::kHigh;
+  Scheduler scheduler(all);
   BOOST_TEST(scheduler.start_due(Instant{0}, 0).empty());
-  BOOST_TEST(scheduler.start_due(Instant{60'000}, 60'000).size() == 2U);
+  const std::vector<std::size_t> started = scheduler.start_due(Instant{60'000}, 60'000);
+  BOOST_TEST(started.size() == 64U);
+  BOOST_TEST(started.front() == 65U);
   BOOST_TEST((scheduler.next_wake() == Instant::never()));
   scheduler.finish(0, {}, Instant{60'001}, 60'001);
-  BOOST_TEST(scheduler.start_due(Instant{120'000}, 120'000) == std::vector<std::size_t>{2});
+  BOOST_TEST(scheduler.start_due(Instant{120'000}, 120'000) == std::vector<std::size_t>{63});
 }
 
 BOOST_AUTO_TEST_CASE(a_round_by_hand_leaves_the_rhythm_alone_and_survives_a_restart_until_it_ran) {
@@ -191,7 +192,7 @@ BOOST_AUTO_TEST_CASE(a_zone_inside_a_cron_expression_is_taken_or_gets_advice) {
   schedule.time_zone = "Europe/Berlin";
   BOOST_TEST(check_schedule(schedule).error().text.contains("different zones"));
   schedule.cron = "0 9 * * * Europe/Berlin";
-  BOOST_TEST(check_schedule(schedule).error().text.contains("give the zone as `time_zone`"));
+  BOOST_TEST(check_schedule(schedule).error().text.contains("give the time zone separately"));
 }
 
 BOOST_AUTO_TEST_CASE(a_recurring_task_is_checked_with_its_schedule) {

@@ -201,10 +201,10 @@ BOOST_AUTO_TEST_CASE(a_store_of_the_other_kind_is_refused) {
 BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
   const Scratch scratch;
   make_store(scratch.store());
-  RawDatabase(scratch.database()).put("meta", "format", "7");
+  RawDatabase(scratch.database()).put("meta", "format", "8");
   const Error error = open_error(options_for(scratch.store()));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "has store format 7, but this version supports format 6"));
+  BOOST_TEST(mentions(error, "has store format 8, but this version supports format 7"));
 }
 
 // Its outcomes are single ones; these bytes were written by a Waggle of that format.

@@ -56,7 +56,9 @@ void ValueChecker::check_read(const AgentSeen& agent, const Change& change) {
 void ValueChecker::check_task(const AgentSeen& agent, const Key& key, std::string_view document) {
   const std::string_view id = task_id_of(key.value());
   const bool done = member_text(document, "state") == R"("done")";
-  if (member_text(document, "body") != task_member(id, "body") ||
+  if (id.contains('/')) return;  // settings, which SettingTruth checks
+  const bool scheduled = member_text(document, "by") == fmt::format(R"("{}")", kCoordinatorName);
+  if (member_text(document, "body") != (scheduled ? "" : task_member(id, "body")) ||
       (done && member_text(document, "result") != task_member(id, "result")) ||
       document.contains("_detached"))
     truth_.found("values", fmt::format("{} got task {} with another body or result: {}", agent.name,

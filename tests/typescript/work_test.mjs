@@ -44,7 +44,8 @@ await scenario("a throttled task is free, and its delay is kept or named", async
   const date = new Date(Date.now() + 600_000);
   for (const delay of ["600", 600_000, date, date.toUTCString()]) {
     const { outcomes, task, said } = await failWith(new waggle.Throttled(delay));
-    assert.deepEqual([outcomes, task.attempts, said], [{ throttled: 1 }, undefined, ""]);
+    assert.deepEqual([outcomes, task.attempts], [{ throttled: 1 }, undefined]);
+    assert.match(said, /^[^\n]*held back: '\w+' is throttled for another \d+ s$/);
     assert(task.retry_after_ms > 400_000 && task.retry_after_ms <= 600_000);
   }
   const unclear = await failWith(new waggle.Throttled("soon"));

@@ -78,8 +78,8 @@ class Ending:
         delay: object = self._task.retry_after if retry else None
         if isinstance(error, Throttled) and error.retry_after is not None:
             delay = error.retry_after
-        # An older coordinator knows no throttling, and a delay may not be understood.
-        fallbacks = [(False, delay), (throttled, None), (False, None)]
+        # The text may be too large, the coordinator too old for throttling, or the delay unclear.
+        fallbacks = [(throttled, delay), (False, delay), (throttled, None), (False, None)]
 
         def send(throttled: bool, delay: object, refusal: str | None = None) -> None:
             why = _describe(error) if not refusal else f"{_describe(error)[:200]} ({refusal})"

@@ -185,8 +185,13 @@ export class Attempt {
     const throttled = error instanceof Throttled || undefined;
     const asked = (error instanceof Throttled ? error.retryAfter : undefined) ?? given ?? undefined;
     const delay = retry ? asked : undefined;
-    // An older coordinator knows no throttling, and a delay may not be understood.
-    const fallbacks = [{ retry_after: delay }, { throttled }, {}];
+    // The text may be too large, the coordinator too old for throttling, or the delay unclear.
+    const fallbacks = [
+      { throttled, retry_after: delay },
+      { retry_after: delay },
+      { throttled },
+      {},
+    ];
     let wait: { throttled?: true; retry_after?: typeof delay } = { throttled, retry_after: delay };
     let text: { why: string; output?: string } = describe(error);
     const outcome = () => (wait.throttled ? "throttled" : "failed");

@@ -292,6 +292,7 @@ def claims(name):
 @topic()
 def tasks(name):
     return [
+        call("task_workers"),
         call("task_claim", "NotFound"),
         call("task_claim", "NotFound", wait="20ms"),
         boss("task_add", title="one", task_id="t1", retries=0),
@@ -313,7 +314,6 @@ def tasks(name):
         call("task_limit", group="g", rate="60/m", concurrency=4),
         call("task_groups"),
         call("task_counts"),
-        call("task_workers"),
         call("task_cancel_all", group="g"),
         call("task_resume", group="g"),
         call("task_cancel", task_id="t2"),

@@ -880,11 +880,11 @@ export type Arguments = {
     why?: string;
     /** Without a retry, the task is marked dead at once */
     retry?: boolean;
-    /** Delay before the next attempt: a duration, or a Retry-After header's value */
+    /** Delay before the retry: a duration or a Retry-After header */
     retry_after?: string | number | Date;
     /** The work's output; its last 4 KiB are stored */
     output?: string;
-    /** A rate limit refused the work: use no attempt, and let the whole group wait */
+    /** Rate limited: use no attempt, and let the group wait */
     throttled?: boolean;
   };
   task_wait: {
