@@ -58,6 +58,8 @@ void StatusReporter::answer_schedules(const Session& session, QueryResult& resul
            ((session.who != nullptr && !session.who->enters(swarm)) ||
             !access_.rights_of(session.who, session.writer(), swarm)->everything(Act::kRead));
   });
+  if (!session.inner && !session.rights->everything(Act::kRead))
+    result.text = "listing a swarm's schedules needs permission to read all its keys";
   const std::size_t most = (session.features & kFeatureManySchedules) != 0
                                ? limits::kSchedules
                                : kSchedulesOfOlderClients;

@@ -31,7 +31,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Share state", "state", "Read and write keys"},
     {"Share state", "tree", "Edit and search trees of nodes"},
     {"Share state", "sync"},
-    {"Share state", "schedule", "Inspect scheduled rounds and tasks"},
+    {"Share state", "schedule", "Run rounds and add tasks periodically"},
     {"Share state", "delta"},
     {"Share state", "tail"},
     {"Share state", "presence", "Publish positions and find nearby entities"},

@@ -129,7 +129,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"schedule_remove", {.member = ""}},
       {"schedule_pause", {.member = ""}},
       {"schedule_resume", {.member = ""}},
-      {"schedule_run", {.print = print_remark}},
+      {"schedule_run", {.print = print_schedule_run}},
       {"claim_list", {.print = print_claims}},
       {"guard_check", {.run_line = check_guard}},
       {"task_add", {.member = "id"}},

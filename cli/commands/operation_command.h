@@ -46,6 +46,7 @@ int print_proposals(const Invocation& call, const Arguments& reply);
 int print_proposal(const Invocation& call, const Arguments& reply);
 int print_receipts(const Invocation& call, const Arguments& reply);
 int print_schedules(const Invocation& call, const Arguments& reply);
+int print_schedule_run(const Invocation& call, const Arguments& reply);
 int print_agent_health(const Invocation& call, const Arguments& reply);
 int print_messages(const Invocation& call, const Arguments& reply);
 int print_claims(const Invocation& call, const Arguments& reply);

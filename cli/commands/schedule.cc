@@ -1,4 +1,4 @@
-// Text output of `waggle schedule ls`.
+// Text output of `waggle schedule`.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -29,7 +29,16 @@ int print_schedules(const Invocation& /*call*/, const Arguments& reply) {
                     next + (schedule.flag("running") ? " (running)" : ""), printable(last)});
   }
   if (reply.has("text")) say(reply.text("text"));
+  if (reply.has("text") && rows.size() == 1) return kExitDone;
   return print_table(rows, "no schedules; add one with `waggle schedule add`");
+}
+
+// The reply quotes the id of the task, if one was added.
+int print_schedule_run(const Invocation& /*call*/, const Arguments& reply) {
+  const std::string text = reply.text("text");
+  const std::size_t start = text.find('\'') + 1;
+  return start == 0 || print(text.substr(start, text.rfind('\'') - start) + '\n') ? kExitDone
+                                                                                  : kExitFailure;
 }
 
 }  // namespace waggle::cli

@@ -97,8 +97,12 @@ class WaitReport {
                                         : diagnosis_.quoted_claim(*node.claim));
     if (!is_task(&node) || !node.text.empty()) return node.text;
     const std::string_view id = task_id_of(node.name);
-    return fmt::format("task {} {}{}", quoted_name(id),
-                       node.kind == kRetry ? "has failed and " : "", stage_text(diagnosis_, id));
+    const auto& tasks = diagnosis_.context.swarm.tasks.active();
+    const auto task = tasks.find(id);
+    const bool throttled = task != tasks.end() && task->second.was_throttled();
+    const char* const ended = throttled ? "was throttled and " : "has failed and ";
+    return fmt::format("task {} {}{}", quoted_name(id), node.kind == kRetry ? ended : "",
+                       stage_text(diagnosis_, id));
   }
 
   [[nodiscard]] std::string chain_text(WaitChain chain, bool is_circle = false) const {

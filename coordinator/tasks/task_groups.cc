@@ -13,6 +13,7 @@
 #include "base/glob.h"
 #include "base/json/document_fields.h"
 #include "base/parse_number.h"
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "coordinator/tasks/task_service.h"
 #include "features/tasks/limits.h"
@@ -41,13 +42,17 @@ Outcome TaskService::write_group(const Session& session, const Key& key, std::st
   const auto with_remark = [&](Outcome outcome) {
     if (resumes && !outcome.changed)
       outcome.text = fmt::format("group '{}' was not paused", printable(group));
+    if (!outcome.changed && !member_text(written, "for_ms").empty())
+      outcome.text = fmt::format(
+          "group '{}' already waits longer; to shorten that, resume it first", printable(group));
     if (!resumes && *settings != GroupSettings() && !queue_.groups().contains(group) &&
         session.rights->allows(Act::kRead, key.value())) {
       const bool paused = settings->is_paused(step_.now());
       outcome.text = fmt::format(
           "group '{}' is {}, but has no open task; if the name is wrong, undo this with `waggle "
-          "task {}`",
-          printable(group), paused ? "paused" : "limited", paused ? "resume" : "limit --clear");
+          "task {} {}`",
+          printable(group), paused ? "paused" : "limited", paused ? "resume" : "limit --clear",
+          shell_word(group));
     }
     return outcome;
   };

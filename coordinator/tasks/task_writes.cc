@@ -243,10 +243,12 @@ Outcome TaskService::reopen(Task& task, const Entry& entry, const Author& author
   if (in_backoff && entry.metadata.contains(kEndBackoffMetadata))
     return commit_change(task, end_backoff(task), author);
   if (task.state != TaskState::kDead)
-    return ledger_.refusal(
-        entry.key, Code::kConflict, Reason::kNone,
-        fmt::format("the task '{}' is not dead{}; `waggle task change` sets a start time", task.id,
-                    in_backoff ? "" : ", and not in a backoff"));
+    return ledger_.refusal(entry.key, Code::kConflict, Reason::kNone,
+                           fmt::format("the task '{}' is not dead{}; {}", task.id,
+                                       in_backoff ? "" : ", and not in a backoff",
+                                       queue_.settings_of(task.group).paused_until > step_.now()
+                                           ? "`waggle task resume` ends its group's wait"
+                                           : "`waggle task change` sets a start time"));
   task.state = TaskState::kOpen;
   task.attempts = 0;
   task.ended_wall_millis = 0;

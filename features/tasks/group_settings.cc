@@ -44,8 +44,10 @@ Result<GroupSettings> change_group(GroupSettings settings, std::string_view writ
     std::int64_t millis = 0;
     read = fields.only({"state", "for_ms"});
     if (read) read = fields.read_whole("for_ms", 1, kLongestWait.count, millis);
-    settings.paused_until = millis > 0 ? now + Millis{millis} : Instant::never();
-    settings.throttled = false;
+    // Only resuming shortens a wait.
+    const Instant until = millis > 0 ? now + Millis{millis} : Instant::never();
+    settings.throttled = settings.throttled && until < settings.paused_until;
+    settings.paused_until = std::max(settings.paused_until, until);
   } else if (state == "resumed") {
     read = fields.only({"state"});
     settings = {std::move(settings.rates), settings.concurrency};

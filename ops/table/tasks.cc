@@ -135,7 +135,9 @@ Status set_group_write(Request& request, const std::string& report) {
 Status build_task_pause(Request& request) {
   if (!request.arguments.has("duration")) return set_group_write(request, kPauseReport);
   const std::int64_t millis = request.arguments.millis("duration");
-  if (millis == 0) return wrong(R"("duration" must be more than 0)");
+  if (millis == 0 || millis > kLongestWait.count)
+    return wrong(
+        fmt::format(R"("duration" must be from 1ms to {})", duration_text(kLongestWait.count)));
   return set_group_write(request,
                          Json::object({{"state", "paused"}, {"for_ms", millis}}).canonical());
 }
@@ -144,6 +146,8 @@ Status build_task_limit(Request& request) {
   const Arguments& arguments = request.arguments;
   Json report = Json::object({{"state", "limited"}});
   if (arguments.flag("clear")) report.set("clear", true);
+  if (arguments.texts("rate").size() > limits::kRateWindowsPerGroup)
+    return wrong(fmt::format("a group can have at most {} rates", limits::kRateWindowsPerGroup));
   for (const std::string& rate : arguments.texts("rate"))
     if (const Result<Rate> read = parse_rate(rate); !read) return to_status(read);
   if (arguments.has("rate")) report.set("rates", json_texts(arguments.texts("rate")));
@@ -234,8 +238,10 @@ Result<Reply> write_to_matching(ClientExecutor& executor, const Request& request
       break;  // the next may succeed
   }
   if (error)
-    return failed(error->code, fmt::format("{} ({} of {} tasks were {})", error->text,
-                                           changed.size(), in_order.size(), participle));
+    return failed(error->code,
+                  fmt::format("{} ({} of {} tasks were {}{})", error->text, changed.size(),
+                              in_order.size(), participle,
+                              changed.empty() ? "" : ": " + printable(Json(changed).dump(), 500)));
   return Reply{Json::object({{participle, std::move(changed)}})};
 }
 

@@ -13,6 +13,10 @@ agents = ["worker"]
 allow = ["read", "write", "claim"]
 keys = ["*"]
 [[rule]]
+agents = ["guest"]
+allow = ["read"]
+keys = ["~task/*"]
+[[rule]]
 agents = ["admin"]
 allow = ["administer"]
 keys = ["*"]
@@ -47,10 +51,13 @@ class Settings(program.Case):
             for _ in range(3):
                 done = self.expect(1, "task", "run", "--of", name, "--", "sh", "-c", report)
                 self.assertIn("tasks are held back", done.stderr)
+                self.out("task", "pause", "api", "--for", "1ms")
+                self.assertIn("throttled", self.waggle("why", name).stdout)
                 self.out("task", *(("resume", "api") if group else ("retry", name)))
             failures = self.json("task", "show", name)["failures"]
             self.assertEqual([one.get("throttled") for one in failures], [None, True])
-        self.assertIn("report that they are throttled", self.waggle("why", "--min-age", "1ms").stdout)
+        why = self.waggle("why", "--min-age", "1ms").stdout
+        self.assertIn("report that they are throttled", why)
 
     def test_settings_survive_a_kill_and_a_snapshot_which_needs_the_newer_format_for_them(self):
         server = self.serve(config=FILE)
@@ -59,7 +66,7 @@ class Settings(program.Case):
                  '{"title":"ask","group":"api","deadline":"10m"}')
         self.out("schedule", "pause", "file")
         self.out("task", "pause", "other")  # which must not lower the store's format
-        self.expect(0, "schedule", "run", "ask")
+        self.out("task", "show", self.out("schedule", "run", "ask").strip())
         before = self.schedules(), self.json("task", "groups")
         server.signal(signal.SIGKILL)
         server.wait()
@@ -141,6 +148,8 @@ class Settings(program.Case):
         self.assertEqual(admin.ask(**call)["code"], "committed")
         for op in "schedule_pause", "schedule_run", "schedule_remove":
             self.assertEqual(worker.ask(op=op, name="s")["code"], "denied")
+        listing = self.attached_agent("guest").ask(op="schedule_list")["result"]
+        self.assertIn("needs permission", listing["text"])
         log = self.directory / "access.log"
         self.until(lambda: "added the schedule 's'" in log.read_text(), "the log has it")
 

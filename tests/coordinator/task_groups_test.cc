@@ -63,6 +63,8 @@ BOOST_AUTO_TEST_CASE(a_pause_with_a_time_ends_by_itself_and_leaves_no_record) {
   TaskBench before;
   before.add("t", R"(,"group":"g")");
   BOOST_TEST(before.put_json("a", "~task/group/g", R"({"state":"paused","for_ms":5000})").changed);
+  BOOST_TEST(before.put_json("a", "~task/group/g", R"({"state":"paused","for_ms":1})")
+                 .text.contains("already waits longer"));
   TaskBench restarted(CoreBench::defaults(), before.stored());
   for (TaskBench* bench : {&before, &restarted}) {
     bench->pass(4'000);

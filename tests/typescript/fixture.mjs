@@ -188,7 +188,8 @@ export class Swarm {
     const headers = { ...incoming.headers };
     delete headers["content-length"];
     const lines = url === "/v1/members/calls" && body ? body.split("\n") : [];
-    const operations = [url.slice("/v1/".length), ...lines.map((line) => JSON.parse(line).op)];
+    const route = url.slice("/v1/".length).replace(/^members\?.*/, "members");
+    const operations = [route, ...lines.map((line) => JSON.parse(line).op)];
     this.requests.push({ method, headers, url, operations });
     const send = (onAnswer) =>
       request(this.directUrl + url, { method, headers }, onAnswer).end(body);

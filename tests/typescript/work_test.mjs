@@ -56,6 +56,15 @@ await scenario("a throttled task is free, and its delay is kept or named", async
   assert.match(said, /work\(\) returns, but tasks are held back/);
 });
 
+await scenario("a worker stays in its swarm if the server's default changes", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("ask");
+  swarm.flags.push("--swarm", "other");
+  await swarm.restart();
+  assert.deepEqual(await ada.work(() => 1, { count: 1, wait: PATIENCE }), { done: 1 });
+  assert.equal(ada.swarm, "default");
+});
+
 await scenario("a draining worker is listed as such", async (swarm) => {
   const ada = await swarm.agent("ada");
   await ada.taskAdd("ask");

@@ -343,8 +343,10 @@ export class Membership {
   }
 
   private async requestMembership(settings: JsonObject): Promise<JsonObject> {
-    const { resume } = this.latest ?? {};
-    const request: Request = { method: "POST", path: "members", fields: ["member"] };
+    const { resume, swarm } = this.latest ?? {};
+    // The server may have another default swarm by now.
+    const query = swarm === undefined ? undefined : { swarm };
+    const request: Request = { method: "POST", path: "members", query, fields: ["member"] };
     const requestOf = (body: JsonObject) => ({ ...request, body, idempotencyKey: uniqueId() });
     const tasks = this.owner.tasks();
     // The previous membership may have granted a task since the last attempt.

@@ -80,7 +80,7 @@ Schedule: A periodic sync round or a recurring task
 ScheduleListReply: The periodic sync rounds and recurring tasks
   @reply result schedule_list
   schedules Schedule[]: The schedules
-  text? string: Says so if there are over 1,000, and those of other swarms are left out
+  text? string: Says why some are left out: there are over 1,000, or permission is missing
 
 ScheduleWriteReply: The result of changing or running a schedule
   @reply settled schedule_add schedule_remove schedule_pause schedule_resume schedule_run

@@ -2999,7 +2999,7 @@ export type ScheduleWriteReply = {
 export type ScheduleListReply = {
   /** The schedules */
   schedules: Schedule[];
-  /** Says so if there are over 1,000, and those of other swarms are left out */
+  /** Says why some are left out: there are over 1,000, or permission is missing */
   text?: string;
 };
 
