@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <stdexcept>
+#include <utility>
 
 #include <fcntl.h>
 #include <rocksdb/db.h>
@@ -9,6 +10,8 @@
 #include <rocksdb/write_batch.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "memory/database/rocksdb_opened_db.h"
 
 namespace waggle::bench {
 
@@ -25,9 +28,9 @@ BareDisk::BareDisk(const std::string& directory) : parts_(std::make_unique<Parts
   rocksdb::Options options;
   options.create_if_missing = true;
   options.allow_concurrent_memtable_write = false;
-  rocksdb::DB* database = nullptr;
+  OpenedDb database = nullptr;
   const rocksdb::Status opened = rocksdb::DB::Open(options, directory + "/db", &database);
-  parts_->database.reset(database);
+  parts_->database = std::unique_ptr<rocksdb::DB>(std::exchange(database, nullptr));
   if (parts_->file < 0 || !opened.ok())
     throw std::runtime_error(directory + ": " + opened.ToString() + " " + std::strerror(errno));
 }

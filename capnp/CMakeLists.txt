@@ -31,3 +31,5 @@ endif()
 target_link_libraries(waggle_capnp
   PUBLIC waggle_protocol
   PRIVATE CapnProto::capnp)
+# conda-forge's Cap'n Proto adds -pthread, whose obsolete macro would rule out the precompiled header.
+target_compile_options(waggle_capnp PRIVATE -U_REENTRANT)

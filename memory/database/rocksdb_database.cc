@@ -22,6 +22,7 @@
 #include <rocksdb/version.h>
 
 #include "base/check.h"
+#include "memory/database/rocksdb_opened_db.h"
 #include "memory/database/rocksdb_zeroed_log.h"
 #include "memory/database/system_cause.h"
 #include "memory/encryption/file_cipher.h"
@@ -40,13 +41,6 @@ constexpr std::chrono::milliseconds kStallPoll{10};
 constexpr std::uint64_t kKeptFreeBytes = std::uint64_t{64} << 20;
 constexpr std::uint64_t kBlobBytesAtOnce = std::uint64_t{16} << 20;
 constexpr std::uint64_t kCompactionSteps = 32;  // about, for a large store
-
-// The output parameter of DB::Open().
-#if ROCKSDB_MAJOR >= 10
-using OpenedDb = std::unique_ptr<rocksdb::DB>;
-#else
-using OpenedDb = rocksdb::DB*;
-#endif
 
 // RocksDB's own log goes nowhere. Its writer asserts that no write follows a failed one, and Debian
 // builds RocksDB with assertions: a full disk would abort the process. What went wrong is in the

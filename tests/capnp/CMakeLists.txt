@@ -8,3 +8,4 @@ if(CapnProto_VERSION VERSION_LESS 1.0)
   # An -include would come before the precompiled header, and disable it.
   target_compile_definitions(capnp_test PRIVATE WAGGLE_KJ_COMPARE)
 endif()
+target_compile_options(capnp_test PRIVATE -U_REENTRANT)  # as for waggle_capnp

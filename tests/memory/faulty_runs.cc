@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "memory/database/rocksdb_opened_db.h"
 #include "memory/database/rocksdb_zeroed_log.h"
 #include "memory/rocksdb_store.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
@@ -201,9 +202,9 @@ Run raise() {
     for (const std::string& name : names)
       families.emplace_back(name, rocksdb::ColumnFamilyOptions());
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* raw = nullptr;
+    OpenedDb raw = nullptr;
     if (!rocksdb::DB::Open({}, path, families, &handles, &raw).ok()) throw std::runtime_error(path);
-    const std::unique_ptr<rocksdb::DB> db(raw);
+    const std::unique_ptr<rocksdb::DB> db(std::exchange(raw, nullptr));
     for (rocksdb::ColumnFamilyHandle* handle : handles) {
       if (handle->GetName() == "meta" && !db->Put({}, handle, "format", "1").ok())
         throw std::runtime_error(path);

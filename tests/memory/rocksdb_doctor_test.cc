@@ -5,11 +5,13 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
 #include <rocksdb/db.h>
 
+#include "memory/database/rocksdb_opened_db.h"
 #include "memory/rows/store_keys.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
@@ -62,11 +64,11 @@ struct Patient : Scratch {
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     for (const std::string& name : names)
       families.emplace_back(name, rocksdb::ColumnFamilyOptions());
-    rocksdb::DB* raw = nullptr;
+    OpenedDb raw = nullptr;
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
     BOOST_REQUIRE(
         rocksdb::DB::Open(rocksdb::DBOptions(), database(), families, &handles, &raw).ok());
-    const std::unique_ptr<rocksdb::DB> db(raw);
+    const std::unique_ptr<rocksdb::DB> db(std::exchange(raw, nullptr));
     for (rocksdb::ColumnFamilyHandle* handle : handles) {
       if (handle->GetName() == family)
         BOOST_REQUIRE(db->Put(rocksdb::WriteOptions(), handle, key, value).ok());

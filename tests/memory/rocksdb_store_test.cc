@@ -7,6 +7,7 @@
 #include <iterator>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
@@ -16,6 +17,7 @@
 #include <unistd.h>
 
 #include "memory/database/rocksdb_doctor.h"
+#include "memory/database/rocksdb_opened_db.h"
 #include "memory/rows/store_keys.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "tests/memory/rows.h"
@@ -55,10 +57,10 @@ class RawDatabase {
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     for (const std::string& name : names)
       families.emplace_back(name, rocksdb::ColumnFamilyOptions());
-    rocksdb::DB* db = nullptr;
+    OpenedDb db = nullptr;
     const auto status = rocksdb::DB::Open(rocksdb::DBOptions(), path, families, &handles_, &db);
     BOOST_REQUIRE_MESSAGE(status.ok(), status.ToString());
-    db_.reset(db);
+    db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   }
   ~RawDatabase() {
     for (rocksdb::ColumnFamilyHandle* handle : handles_) db_->DestroyColumnFamilyHandle(handle);

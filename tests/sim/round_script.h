@@ -11,6 +11,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "protocol/calls/link.h"
 #include "protocol/calls/rounds.h"

@@ -9,6 +9,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/json/json_document.h"
 #include "resolver/schema/pattern_width.h"

@@ -10,6 +10,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/prng.h"
 #include "base/text.h"
