@@ -226,7 +226,8 @@ await scenario("Node uses its own HTTP client, unless fetch() was customized", a
   };
   await (await fetch(`${swarm.directUrl}/metrics`)).text(); // creates the default dispatcher
   assert.equal(await usesFetch(), !process.getBuiltinModule);
-  const key = Symbol.for("undici.globalDispatcher.1");
+  const keys = [2, 1].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
+  const key = keys.find((one) => globalThis[one]);
   const { fetch: plain, [key]: dispatcher } = globalThis;
   try {
     globalThis.fetch = (...args) => plain(...args);

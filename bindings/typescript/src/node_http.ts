@@ -30,6 +30,8 @@ const pools = new Map<string, unknown>(); // by scheme
 
 /** Whether it is the one that fetch() creates at its first use. */
 function isDefaultDispatcher(dispatcher: Record<symbol, { name?: string }>): boolean {
+  // Node 26 offers the dispatcher of version 2 under the key of version 1 too.
+  if (dispatcher.constructor.name === "Dispatcher1Wrapper") return true;
   const keys = Object.getOwnPropertySymbols(dispatcher);
   const field = (name: string) => dispatcher[keys.find((key) => key.description === name)!];
   return (
