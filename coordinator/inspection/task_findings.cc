@@ -26,8 +26,6 @@ constexpr std::size_t kMaxDependencySteps = 10'000;
 constexpr std::size_t kMaxNeedSets = 1'000;
 constexpr std::size_t kMaxFilterTests = 1'000'000;
 constexpr std::size_t kMaxDelayedSamples = 1'000;
-// A scanned task costs far less than a record that is sent.
-constexpr std::size_t kTasksPerScannedItem = 32;
 // After a restart, waiting workers need this long to ask again.
 constexpr Millis kWorkerReturn{4'000};
 

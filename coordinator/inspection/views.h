@@ -14,6 +14,9 @@
 
 namespace waggle::coord::inspection {
 
+// A scanned task costs far less than a record that is sent.
+inline constexpr std::size_t kTasksPerScannedItem = 32;
+
 struct Context {
   StepContext& step;
   AccessControl& access;

@@ -325,7 +325,6 @@ Result<Document> task_groups(Context& context) {
 
 // `match` is a group, or empty for all tasks.
 Result<Document> task_counts(Context& context) {
-  constexpr std::size_t kTasksPerScannedItem = 32;
   const TaskService& tasks = context.swarm.tasks;
   const bool reads_all = context.reader.rights->covers(Act::kRead, task_key("*").value());
   std::map<std::string_view, std::uint64_t> counts{

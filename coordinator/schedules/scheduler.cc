@@ -70,7 +70,7 @@ Scheduler::Scheduler(const std::vector<Schedule>& schedules,
   }
 }
 
-Scheduler::Timer& Scheduler::add_timer(std::shared_ptr<const Schedule> schedule,
+Scheduler::Timer& Scheduler::add_timer(const std::shared_ptr<const Schedule>& schedule,
                                        const StoredSchedule* stored) {
   Timer& timer = timers_[next_index_++] = Timer{{*schedule}, schedule};
   if (!schedule->cron.empty()) {

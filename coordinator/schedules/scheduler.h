@@ -113,7 +113,7 @@ class Scheduler {
     [[nodiscard]] Instant next_start() const;
   };
 
-  Timer& add_timer(std::shared_ptr<const Schedule> schedule, const StoredSchedule* stored);
+  Timer& add_timer(const std::shared_ptr<const Schedule>& schedule, const StoredSchedule* stored);
   // Updates the due times and sets wake_. While nothing is due or has changed, it costs nothing.
   void follow_clocks(Instant now, std::int64_t wall_millis);
   [[nodiscard]] bool has_room(const Timer& timer) const;

@@ -22,7 +22,9 @@ class LocalTime(PresenceCase):
     def test_timetables_and_rules_agree_with_zoneinfo_in_every_zone(self):
         ada, bob = self.swarm("ada", "bob")
         chance = random.Random(1)
-        for zone in sorted(zoneinfo.available_timezones() - {"Factory", "localtime"}):
+        # Files in lower case, such as localtime, are not zones.
+        zones = {name for name in zoneinfo.available_timezones() if name[0].isupper()}
+        for zone in sorted(zones - {"Factory"}):
             local = datetime.now(zoneinfo.ZoneInfo(zone)) + timedelta(minutes=chance.choice(
                 [-50, -10, -10, 20]))
             opens = datetime.combine(datetime(2023, chance.choice([1, 7]), 15), local.time())

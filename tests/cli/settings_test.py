@@ -78,7 +78,8 @@ class Settings(program.Case):
             server = self.serve("--data", store, config=FILE)
             after = self.schedules()
             self.assertEqual((after, self.json("task", "groups")), before)
-        self.assertEqual([after["ask"]["runs"], after["file"]["paused"], after["file"]["time_zone"]],
+        file = after["file"]
+        self.assertEqual([after["ask"]["runs"], file["paused"], file["time_zone"]],
                          [1, True, "Asia/Tokyo"])
         self.out("task", "limit", "api", "--clear")
         self.out("schedule", "rm", "ask")

@@ -17,7 +17,8 @@ class TimeZones(program.Case):
 
     def write_database(self, version):
         """In it, Tokyo is five hours ahead of UTC."""
-        block = b"TZif2" + bytes(15) + struct.pack(">7lBB", 0, 0, 0, 0, 1, 4, 18000, 0, 0) + b"ABC\0"
+        counts_and_type = struct.pack(">7lBB", 0, 0, 0, 0, 1, 4, 18000, 0, 0)
+        block = b"TZif2" + bytes(15) + counts_and_type + b"ABC\0"
         (self.zones / "Asia/Tokyo").write_bytes(block + block + b"\nABC-5\n")
         (self.zones / "tzdata.zi").write_text(f"# version {version}\nL Asia/Tokyo Japan\n")
 

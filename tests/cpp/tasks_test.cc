@@ -74,7 +74,7 @@ BOOST_AUTO_TEST_CASE(a_schedule_and_its_group_are_changed_while_the_swarm_runs) 
   const TaskGroupView group = take(board.groups()).at("api");
   BOOST_TEST((group.throttled && group.concurrency == 4U && group.rates.at(0) == "60/m"));
   BOOST_TEST(board.claim().error().text.contains("is throttled"));
-  BOOST_TEST(board.pause_for("api", milliseconds(50)).has_value());
+  BOOST_TEST((board.resume("api") && board.pause_for("api", milliseconds(50))));
   BOOST_TEST(take(board.claim({.wait = kPatience})).attempt == 1U);
   BOOST_TEST((schedules.remove("ask") && !schedules.remove("ask")));
 }

@@ -9,7 +9,6 @@ import subprocess
 
 import compat
 from compat import OTHER, THIS, run_by
-from inbox import program
 
 FLOATS = [0.1, 1 / 3, 1e-310, -1.7976931348623157e308, 2.0**53 + 2, 123456.789e-7]
 DEMO = os.environ.get("WAGGLE_OTHER_DEMO", "")
