@@ -97,6 +97,10 @@ Result<Json> with_task_durations(Json task) {
   return task;
 }
 
+std::string timed_pause_report(std::int64_t millis) {
+  return Json::object({{"state", "paused"}, {"for_ms", millis}}).canonical();
+}
+
 std::string task_retry_report() {
   return R"({"state":"open"})";
 }

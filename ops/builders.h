@@ -34,6 +34,7 @@ namespace waggle::cli {
     std::string_view why, bool retry, std::optional<std::int64_t> retry_after_millis = {},
     std::string_view output = {}, bool throttled = false);
 [[nodiscard]] std::string task_retry_report();
+[[nodiscard]] std::string timed_pause_report(std::int64_t millis);
 // `fields` has any of "priority", "not_before" and "delay_ms".
 [[nodiscard]] Result<std::string> task_change_report(Json::Object fields);
 

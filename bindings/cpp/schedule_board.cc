@@ -13,9 +13,9 @@ namespace {
 
 constexpr std::chrono::seconds kScheduleTimeout{10};
 
-Expected<void> write_schedule(SwarmAgent& agent, std::string_view name, const Json& written) {
-  return outcome_of(agent.commit(
-      WriteGroup().put_json(schedule_key(name).value(), written.canonical()), kScheduleTimeout));
+Expected<void> write_schedule(SwarmAgent& agent, std::string_view name, const std::string& report) {
+  return outcome_of(
+      agent.commit(WriteGroup().put_json(schedule_key(name).value(), report), kScheduleTimeout));
 }
 
 }  // namespace
@@ -47,9 +47,7 @@ Expected<void> ScheduleBoard::add(const SyncSchedule& schedule) {
   Result<Schedule> valid = schedule_of(placed);
   if (valid) valid = check_schedule(*valid);
   if (!valid) return failure_of(valid);
-  return write_schedule(
-      agent_, schedule.name,
-      Json::object({{"state", "added"}, {"schedule", schedule_document(*valid)}}));
+  return write_schedule(agent_, schedule.name, schedule_report("added", schedule_document(*valid)));
 }
 
 Expected<void> ScheduleBoard::remove(std::string_view name) {
@@ -58,15 +56,15 @@ Expected<void> ScheduleBoard::remove(std::string_view name) {
 }
 
 Expected<void> ScheduleBoard::pause(std::string_view name) {
-  return write_schedule(agent_, name, Json::object({{"state", "paused"}}));
+  return write_schedule(agent_, name, schedule_report("paused"));
 }
 
 Expected<void> ScheduleBoard::resume(std::string_view name) {
-  return write_schedule(agent_, name, Json::object({{"state", "resumed"}}));
+  return write_schedule(agent_, name, schedule_report("resumed"));
 }
 
 Expected<void> ScheduleBoard::run(std::string_view name) {
-  return write_schedule(agent_, name, Json::object({{"state", "run"}}));
+  return write_schedule(agent_, name, schedule_report("run"));
 }
 
 }  // namespace waggle

@@ -412,8 +412,7 @@ Expected<void> TaskBoard::pause(std::string_view group) {
 }
 
 Expected<void> TaskBoard::pause_for(std::string_view group, std::chrono::milliseconds duration) {
-  return report_on_group(
-      agent_, group, Json::object({{"state", "paused"}, {"for_ms", duration.count()}}).canonical());
+  return report_on_group(agent_, group, cli::timed_pause_report(duration.count()));
 }
 
 Expected<void> TaskBoard::limit(std::string_view group, const GroupLimits& limits) {

@@ -25,9 +25,13 @@ constexpr std::size_t kMaxDemands = 8;  // per claimant
 
 }  // namespace
 
-bool TaskDemand::suits(std::string_view id, const std::set<std::string>& needs) const {
+bool TaskDemand::can_do(const std::set<std::string>& needs) const {
   const auto has = [this](const std::string& need) { return std::ranges::count(can, need) > 0; };
-  return std::ranges::all_of(needs, has) && glob_match(pattern.substr(kTaskKeys.size()), id);
+  return std::ranges::all_of(needs, has);
+}
+
+bool TaskDemand::suits(std::string_view id, const std::set<std::string>& needs) const {
+  return can_do(needs) && glob_match(pattern.substr(kTaskKeys.size()), id);
 }
 
 void Claimants::on_request(const Session& session, const ClaimRequest& request) {

@@ -22,6 +22,7 @@ namespace waggle::coord {
 struct TaskDemand {
   std::string pattern;
   std::vector<std::string> can;
+  [[nodiscard]] bool can_do(const std::set<std::string>& needs) const;
   [[nodiscard]] bool suits(std::string_view id, const std::set<std::string>& needs) const;
   friend auto operator<=>(const TaskDemand&, const TaskDemand&) = default;
 };

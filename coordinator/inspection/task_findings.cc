@@ -280,10 +280,7 @@ class TaskSurvey {
       if (notes.demands.empty() || notes.draining || swarm_.claimants.is_gone(claimant, notes))
         continue;
       const TaskDemand& demand = notes.demands.back();
-      const auto has = [&](const std::string& need) {
-        return std::ranges::count(demand.can, need);
-      };
-      if (!std::ranges::all_of(needs, has) || !diagnosis_.may(Act::kRead, demand.pattern)) continue;
+      if (!demand.can_do(needs) || !diagnosis_.may(Act::kRead, demand.pattern)) continue;
       workers.add("agent", worker_name(claimant, notes));
       filters.add("task", task_id_of(demand.pattern));
     }

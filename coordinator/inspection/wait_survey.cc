@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/glob.h"
 #include "base/text.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "features/claims/claim_record.h"

@@ -130,6 +130,12 @@ Json schedule_document(const Schedule& schedule) {
       .set("min_offers", std::uint64_t{schedule.min_offers});
 }
 
+std::string schedule_report(const char* state, const Json& document) {
+  Json report = Json::object({{"state", state}});
+  if (!document.is_null()) report.set("schedule", document);
+  return report.canonical();
+}
+
 Key schedule_key(std::string_view name) {
   return Key(std::string(kScheduleKeys).append(name));
 }

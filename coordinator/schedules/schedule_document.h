@@ -23,6 +23,8 @@ inline constexpr std::int64_t kShortestScheduleMillis = 10;
                                                       const Json::Object& document);
 // The inverse. Equal schedules in their normal form have equal documents.
 [[nodiscard]] Json schedule_document(const Schedule& schedule);
+// What is put on a schedule's key; see ScheduleService. Only "added" has a document.
+[[nodiscard]] std::string schedule_report(const char* state, const Json& document = {});
 [[nodiscard]] Key schedule_key(std::string_view name);
 
 }  // namespace waggle

@@ -59,9 +59,7 @@ Status set_schedule_write(Request& request, Op op) {
 }
 
 Status set_schedule_state(Request& request, const char* state, const Json& schedule = {}) {
-  Json written = Json::object({{"state", state}});
-  if (!schedule.is_null()) written.set("schedule", schedule);
-  return set_schedule_write(request, PutOp{ContentType::kJson, written.canonical()});
+  return set_schedule_write(request, PutOp{ContentType::kJson, schedule_report(state, schedule)});
 }
 
 Status build_schedule_add(Request& request) {

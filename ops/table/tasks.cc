@@ -138,8 +138,7 @@ Status build_task_pause(Request& request) {
   if (millis == 0 || millis > kLongestWait.count)
     return wrong(
         fmt::format(R"("duration" must be from 1ms to {})", duration_text(kLongestWait.count)));
-  return set_group_write(request,
-                         Json::object({{"state", "paused"}, {"for_ms", millis}}).canonical());
+  return set_group_write(request, timed_pause_report(millis));
 }
 
 Status build_task_limit(Request& request) {
