@@ -44,7 +44,11 @@ await scenario("a round whose report a kill has lost is not run again", async (s
   await assert.rejects(ada.sync(["nest"]), { code: "unknown" });
   assert.equal(await ada.get("nest"), "oak");
   await ada.offer("nest", "elm");
-  swarm.loseAnswerTo("sync", () => swarm.restart());
+  swarm.loseAnswerTo("sync", async () => {
+    // An earlier kill could also take the offer's outcome, which the agent would report.
+    await until(() => !ada.holdings.items.get("offer").has("nest"));
+    await swarm.restart();
+  });
   assert.equal((await swarm.client().sync(["nest"])).outcome, "resolved");
 });
 
