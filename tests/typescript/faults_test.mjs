@@ -1,7 +1,10 @@
 // The package while answers are lost, the network is down, or the coordinator is killed.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { mock } from "node:test";
 
 import { AcknowledgedWrites } from "../../bindings/typescript/dist/acknowledged_writes.js";
 import * as waggle from "../../bindings/typescript/dist/index.js";
@@ -115,6 +118,24 @@ await scenario("a failure says whether the call may have taken effect", async (s
     assert.rejects(swarm.agent("ada", refused), waggle.Unavailable),
   ]);
   await swarm.client({ url: [refused.url, swarm.directUrl] }).incr("visits");
+});
+
+await scenario("a call that never had a connection has no effect", async (swarm) => {
+  const incr = (url) => swarm.client({ url, timeout: 300 }).incr("visits");
+  // It never answers, so the deadline falls within the handshake.
+  const silent = createServer((socket) => socket.resume().on("error", () => {}));
+  await once(silent.listen(0, "127.0.0.1").unref(), "listening");
+  await assert.rejects(incr(`https://127.0.0.1:${silent.address().port}`), waggle.Unavailable);
+  const plain = swarm.url.replace("http:", "https:");
+  await assert.rejects(incr(plain), waggle.Unavailable);
+
+  // With a program's own fetch(), only the error tells.
+  await swarm.client().put("job/a", 1);
+  const replaced = mock.method(globalThis, "fetch", fetch.bind(globalThis));
+  // This operation is repeated only after an attempt that had no effect.
+  const deleted = swarm.client({ url: [plain, swarm.url] }).deletePrefix("job/");
+  await deleted.finally(() => replaced.mock.restore());
+  assert.equal(swarm.count("delete_prefix"), 1);
 });
 
 await scenario("after a restart, an agent rejoins without its claims", async (swarm) => {

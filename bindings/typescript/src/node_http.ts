@@ -10,6 +10,8 @@ export interface HttpRequest extends Omit<RequestInit, "signal"> {
   headers: Record<string, string>;
   body: RequestBody | undefined;
   signal: Signal;
+  /** Learns whether the request still lacks a connection. fetch() does not reveal that. */
+  onConnecting(isConnecting: boolean): void;
 }
 
 export interface HttpResponse extends Pick<Response, "ok" | "status" | "url"> {
@@ -78,31 +80,31 @@ function closeIdleConnections(pool: typeof host): void {
 export async function sendRequest(url: URL, options: HttpRequest): Promise<HttpResponse> {
   const scheme = url.protocol.slice(0, -1);
   const http = hasPlainNodeFetch() && builtIn(scheme);
-  const { method, body, signal } = options;
+  const { method, body, signal, onConnecting } = options;
   if (!http)
     return fetch(url, {
       ...options,
       signal: signal instanceof Scope ? signal.signal : signal,
       redirect: "manual",
     });
+  onConnecting(true);
   const bytes = body instanceof Blob ? new Uint8Array(await body.arrayBuffer()) : body;
   signal.throwIfAborted();
   if (!pools.has(scheme))
     pools.set(scheme, new http.Agent({ keepAlive: true, timeout: IDLE_TIMEOUT }));
   const headers = { ...DEFAULT_HEADERS, ...options.headers };
   const request = http.request(url, { method, headers, agent: pools.get(scheme) });
+  onConnecting(!request.reusedSocket);
   if (!request.reusedSocket) {
-    const timeOut = () =>
-      request.destroy(
-        Object.assign(new Error("connecting timed out"), { code: "CONNECT_TIMEOUT" }),
-      );
+    const timeOut = () => request.destroy(new Error("connecting timed out"));
     const timer = setTimeout(timeOut, CONNECT_TIMEOUT);
-    const [connected, stop] = [
-      scheme === "http" ? "connect" : "secureConnect",
-      () => clearTimeout(timer),
-    ];
-    request.on("socket", (socket: typeof host) => socket.once(connected, stop));
-    request.on("response", stop).on("close", stop);
+    const onConnected = () => {
+      clearTimeout(timer);
+      onConnecting(false);
+    };
+    const connected = scheme === "http" ? "connect" : "secureConnect";
+    request.on("socket", (socket: typeof host) => socket.once(connected, onConnected));
+    request.on("response", onConnected).on("close", () => clearTimeout(timer));
   }
   const unsubscribe = onAbort(signal, () => {
     request.destroy();

@@ -56,7 +56,7 @@ export async function retry<T>(
         inDoubt ||= error instanceof Timeout && policy.repeat !== "harmless";
         if (inDoubt && policy.repeat === "never") throw unknownOutcome(error.message);
         // The deadline can fall within any attempt, which then says less than the one before it.
-        if (!cause || refusal || error !== limit.signal.reason) cause = error;
+        if (!cause || refusal || !limit.aborted) cause = error;
         // The transfers of attempts that keep failing must not extend the time for ever.
         if (noteFailure()) limit.abort(expired());
         await backOff(failures, limit.signal);

@@ -25,8 +25,11 @@ export interface Request {
   keepalive?: boolean;
 }
 
-// Node's errors that occur before anything is sent. Browsers do not reveal the cause.
-const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$|CONNECT_TIMEOUT|CERT/;
+// How fetch() says that it had no connection. Browsers do not reveal the cause.
+const NOT_SENT_CODE =
+  /^(ECONNREFUSED|ConnectionRefused|ENOTFOUND|EAI_AGAIN)$|CONNECT_TIMEOUT|CERT|LEAF_SIGNATURE|HANDSHAKE/;
+const NOT_SENT_TEXT =
+  /^(connect|getaddrinfo) E|before secure TLS|wrong version number|client error \(Connect\)/;
 
 const NO_UPLOAD = /^upload_incomplete|: unknown path/;
 const PROBE_LIFETIME = 2_000;
@@ -196,12 +199,14 @@ export class Transport {
     };
     // Chromium's cache makes a GET wait for an unfinished one with the same URL.
     const cache = method === "GET" ? "no-store" : "default";
-    const options: HttpRequest = { method, headers, body, signal, cache, keepalive };
+    let isConnecting = false;
+    const onConnecting = (state: boolean) => (isConnecting = state);
+    const options: HttpRequest = { method, headers, body, signal, cache, keepalive, onConnecting };
     try {
       // Node 18 ignores the signal after a garbage collection.
       return await abortable(sendRequest(url, options), signal);
     } catch (error) {
-      throw this.networkError(error, signal);
+      throw this.networkError(error, signal, isConnecting);
     }
   }
 
@@ -256,12 +261,15 @@ export class Transport {
     return ok || status >= 500 ? new Timeout(text, { code: "unknown" }) : new Unavailable(text);
   }
 
-  private networkError(error: unknown, signal: Signal): unknown {
+  private networkError(error: unknown, signal: Signal, isConnecting = false): unknown {
+    if (signal.aborted && isConnecting && signal.reason instanceof Timeout)
+      return new Unavailable(`no connection to ${this.origin}: ${signal.reason.message}`);
     if (signal.aborted) return signal.reason;
-    const { cause, message } = error as Error & { cause?: { code?: string; message?: string } };
-    const why = cause?.message || cause?.code || message;
+    const { cause, message } = error as Error;
+    const { code = "", message: detail } = (cause ?? error) as Error & { code?: string };
+    const why = detail || code || message;
     const text = `no connection to ${this.origin}: ${why}${this.browserHint()}`;
-    return NOT_SENT.test(cause?.code ?? "")
+    return isConnecting || NOT_SENT_CODE.test(code) || NOT_SENT_TEXT.test(why)
       ? new Unavailable(text)
       : new Timeout(text, { code: "unknown" });
   }
