@@ -57,6 +57,39 @@ await scenario("an edit of what lags behind an own write is refused", async (swa
   assert.deepEqual(await ada.getAll(), { n: 2, text: "xx" });
 });
 
+await scenario("an edit of a change that lags behind an own write is refused", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.append("notes", { text: "[]" });
+  const events = ada.events("change");
+  await ada.subscribe({ pattern: "notes" });
+  const take = async () => (await events.next()).value.changes[0];
+  await take();
+  await ada.insert("notes", 1, { text: "a" });
+  await take();
+  await ada.insert("notes", 2, { text: "b" });
+  await ada.insert("notes", 3, { text: "c" });
+  assert.equal((await take()).value, "[ab]");
+  await assert.rejects(ada.insert("notes", 4, { text: "!" }), Conflict);
+  assert.equal((await take()).value, "[abc]");
+  await ada.insert("notes", 5, { text: "!" });
+  assert.equal(await ada.get("notes"), "[abc]!");
+});
+
+await scenario("an edit that names its version gets no warning or refusal", async (swarm) => {
+  const { mock: warnings } = mock.method(console, "warn", () => {});
+  for (const received of [false, true]) {
+    const [ada, copy, other] = await open(swarm, { received });
+    const key = `text/${received}`;
+    await other.append(key, { text: "ad" });
+    await copy.catchUp();
+    const type = (at, text) => ada.insert(key, at, { text, as_of: copy.getRecord(key).version });
+    await Promise.all([type(1, "b"), type(2, "c")]);
+    assert.equal(await other.get(key), "abcd");
+  }
+  assert.equal(warnings.callCount(), 0);
+  mock.restoreAll();
+});
+
 await scenario("an offer and a report refer to what the copy has shown", async (swarm) => {
   const ada = await swarm.agent("ada", { onStateRequest: () => ({ "merge/b": report }) });
   const [keys, other] = [["merge/a", "merge/b"], swarm.client()];

@@ -1,5 +1,6 @@
-// Notices when the application has last read a key from a local copy that lacked one of its own writes
-// or reads. A write refers to the newer version, so its condition or position would be wrong.
+// Notices when the application has last read a key from a local copy or a subscription that lacked
+// one of its own writes or reads. A write refers to the newer version, so its condition or position
+// would be wrong.
 
 import { isBefore, type Position } from "./cursors.js";
 import { matchesKey } from "./glob.js";
@@ -20,6 +21,8 @@ interface Known extends Sighting {
   openWrites: number;
   /** The last read from a copy. */
   shown?: Sighting;
+  /** The last change from a subscription. */
+  taken?: Sighting;
 }
 
 export class LaggingReads {
@@ -30,6 +33,11 @@ export class LaggingReads {
   noteShown(key: string, absent: boolean, at: Position): void {
     const known = this.keys.get(key);
     if (known) known.shown = { turn: ++this.turn, at, absent };
+  }
+
+  noteTaken(key: string, absent: boolean, at: Position): void {
+    const known = this.keys.get(key);
+    if (known) known.taken = { turn: ++this.turn, at, absent };
   }
 
   /** Precedes noteShown() for the keys that exist. */
@@ -51,9 +59,11 @@ export class LaggingReads {
     };
   }
 
-  lags(key: string): boolean {
+  /** A subscription's changes count only for a write that has a position. */
+  lags(key: string, hasPosition: boolean): boolean {
     const known = this.keys.get(key);
     let shown = known?.shown;
+    if (hasPosition && known?.taken && known.taken.turn > (shown?.turn ?? 0)) shown = known.taken;
     for (const [pattern, listing] of known ? this.listings : [])
       if (listing.turn > (shown?.turn ?? 0) && matchesKey(pattern, key)) shown = listing;
     if (!known || !shown || shown.turn < known.turn) return false;

@@ -1,7 +1,7 @@
 // The versions that the application received last. The server follows them too, but must be told
 // after a rejoin, after a read from a local copy, and when later reads have overtaken a write.
 
-import { parseCursor } from "./cursors.js";
+import { parseCursor, type Position } from "./cursors.js";
 import { Conflict, Rejected } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
@@ -57,9 +57,15 @@ function writesOf(op: string, args: JsonObject): JsonObject[] {
     : [{ ...args, op }];
 }
 
+function positionOf({ epoch, version }: JsonObject): Position {
+  return { epoch: String(epoch), revision: Number(version) };
+}
+
 export class ReceivedVersions {
   /** The reads from local copies with and without the option `received`. */
   private fromCopies: ShownVersions | undefined;
+  /** Exists from the first such copy with `received`, or the first subscription. */
+  private lagging: LaggingReads | undefined;
   private readonly uncounted = new ShownVersions();
   /** By key, listed range or own commit. */
   private readonly versions = new RecentMap<Version>(KEYS_MAX);
@@ -76,7 +82,9 @@ export class ReceivedVersions {
 
   /** Where a local copy notes its reads. */
   shownBy({ received }: { received?: boolean }): ShownVersions {
-    return received ? (this.fromCopies ??= new ShownVersions(new LaggingReads())) : this.uncounted;
+    if (!received) return this.uncounted;
+    this.lagging ??= new LaggingReads();
+    return (this.fromCopies ??= new ShownVersions(this.lagging));
   }
 
   /** Takes any call that has succeeded, or that has found its key absent. */
@@ -125,6 +133,7 @@ export class ReceivedVersions {
   /** Takes a change that was handed over. `unsent`: its membership has ended. */
   noteChange(item: JsonObject, unsent: boolean): void {
     this.add(item).unsent = unsent;
+    this.lagging?.noteTaken(String(item.key), item.deleted === true, positionOf(item));
   }
 
   /** Calls `run` at once. It gets no basis if the call writes no key. */
@@ -134,17 +143,18 @@ export class ReceivedVersions {
     run: (basis?: Basis) => Promise<JsonObject>,
   ): Promise<JsonObject> {
     const { reads, receives } = OPERATIONS[op];
+    if (op === "subscribe") this.lagging ??= new LaggingReads();
     if (!BASED.has(op) && (reads || !receives)) return run();
     const writes = writesOf(op, args).filter(({ key }) => typeof key === "string");
-    const lagging = this.fromCopies?.lagging;
+    const { lagging } = this;
+    const namesVersion = args.as_of !== undefined;
     for (const write of writes) {
-      if (!this.uncounted.isEmpty) this.warnIfIgnored(write);
-      if (
-        (write.if_unchanged || POSITIONAL.includes(String(write.op))) &&
-        lagging?.lags(String(write.key))
-      )
+      if (!this.uncounted.isEmpty && !namesVersion) this.warnIfIgnored(write);
+      const hasPosition = POSITIONAL.includes(String(write.op)) && !namesVersion;
+      if ((write.if_unchanged || hasPosition) && lagging?.lags(String(write.key), hasPosition))
         throw new Conflict(
-          `the local copy has shown an outdated '${write.key}'; await its catchUp(), and read it again`,
+          `a local copy or subscription has shown an outdated '${write.key}'; ` +
+            "await the copy's catchUp() or the next change, and read it again",
         );
     }
     const keysOf = (some: JsonObject[]) => some.map(({ key }) => String(key));
@@ -165,7 +175,7 @@ export class ReceivedVersions {
   basisOf(keys: readonly string[], conditional: readonly string[] = []): Basis {
     for (const key of keys) {
       const shown = this.fromCopies && this.newerIn(this.fromCopies, key);
-      if (shown) this.noteChange(shown, true);
+      if (shown) this.add(shown).unsent = true;
     }
     const versions = new Map(keys.map((key) => [key, this.versions.get(key)]));
     // A forgotten key must not count as absent.
@@ -272,8 +282,7 @@ export class ReceivedVersions {
       this.listings = [item, ...this.listings.slice(0, LISTINGS_MAX)];
     if (item.read_at === undefined) return version;
     this.onRead(name);
-    const at = { epoch: String(item.epoch), revision: Number(item.version) };
-    this.fromCopies?.lagging!.noteRead(name, item.deleted === true, at);
+    this.lagging?.noteRead(name, item.deleted === true, positionOf(item));
     return version;
   }
 

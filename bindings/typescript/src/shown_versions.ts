@@ -22,7 +22,7 @@ export class ShownVersions {
   private readonly listings = new RecentMap<Position>(PATTERNS_MAX);
   private stopped = false;
 
-  constructor(readonly lagging?: LaggingReads) {}
+  constructor(private readonly lagging?: LaggingReads) {}
 
   get isEmpty(): boolean {
     return this.keys.size + this.listings.size === 0;
