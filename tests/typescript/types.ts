@@ -20,6 +20,16 @@ export async function accepted(agent: Agent, plan: Plan): Promise<unknown[]> {
   return [revision, next, count, token, tasks];
 }
 
+export async function conditional(agent: Agent, plan: Plan): Promise<void> {
+  const copy = await agent.localCopy<Plan>("plan");
+  const version = copy.getRecord("plan")?.version;
+  await agent.put("plan", plan, { if_version: version ?? 0 });
+  await agent.offer("plan", plan, { base: version });
+  await agent.erase("notes", 0, { as_of: version });
+  for await (const change of agent.changes("plan"))
+    await agent.put("plan", plan, { if_version: change.version });
+}
+
 export async function refused(agent: Agent): Promise<unknown> {
   // @ts-expect-error: the value is missing
   await agent.put("plan");

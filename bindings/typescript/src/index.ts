@@ -41,7 +41,7 @@ export type { Feed } from "./feed.js";
 export type { CallOptions } from "./generated/operations.js";
 export * from "./generated/types.js";
 export type { Json, JsonObject } from "./json.js";
-export type { LocalCopy, LocalCopyOptions } from "./local_copy.js";
+export type { CopiedRecord, LocalCopy, LocalCopyOptions } from "./local_copy.js";
 export type { Offer, Offers, StateRequest } from "./offers.js";
 export type { ByteSource } from "./uploads.js";
 export { type Duration, type Input, type Value, valueOf } from "./values.js";

@@ -29,6 +29,8 @@ export interface LocalCopyOptions<T = Value> {
   signal?: AbortSignal;
 }
 
+export type CopiedRecord = JsonObject & { key: string; version: number };
+
 /** Reads need no request. They may lag, but always show a state that the swarm has had. */
 export class LocalCopy<T = Value> {
   private readonly records = new Map<string, JsonObject>();
@@ -75,10 +77,10 @@ export class LocalCopy<T = Value> {
   }
 
   /** The key's record, with its version, type and writer. */
-  getRecord(key: string): JsonObject | undefined {
+  getRecord(key: string): CopiedRecord | undefined {
     const record = this.records.get(key);
     if (record || matchesKey(this.pattern, key)) this.shown?.add(key, record, this.at);
-    return record;
+    return record as CopiedRecord | undefined;
   }
 
   getAll(): Record<string, T> {
