@@ -78,6 +78,8 @@ export class Swarm {
   forbidden = undefined;
   /** How many requests found no coordinator since it was killed. */
   refusals = 0;
+  /** The next start uses this configuration. */
+  config = POLICIES;
   #clients = [];
   #traps = new Map();
   #lateRequests = new Map();
@@ -94,7 +96,7 @@ export class Swarm {
   }
 
   async serve() {
-    const config = this.file("waggle.toml", POLICIES);
+    const config = this.file("waggle.toml", this.config);
     const addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"];
     const paths = ["--config", config, "--data", join(this.directory, "store")];
     const args = ["serve", "--json", "--timeout", "40s", ...addresses, ...paths, ...this.flags];

@@ -21,9 +21,12 @@ import { HeldClaims } from "./held_claims.js";
 import { Holdings, type Restoration } from "./holdings.js";
 import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
+import { LocalCopy } from "./local_copy.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
+import { writesOf } from "./received_versions.js";
+import { SharedText, type SharedTextOptions, type TextOwner } from "./shared_text.js";
 import { Supervisor } from "./supervisor.js";
 import { TaskBatches, type TaskLease, type TaskSource } from "./task_batches.js";
 import type { Request } from "./transport.js";
@@ -78,6 +81,8 @@ const OWN_REPORTS: Partial<Record<OperationName, Outcome>> = {
 
 const LOSSES = new Set(["entity_lost", "ephemeral_lost", "writes_lost"]);
 
+const TEXT_EDITS = new Set<unknown>(["insert", "erase", "append"]);
+
 export type WatchEvent = AgentEvent & {
   event: "enter" | "move" | "leave" | "watch_ready" | "watch_ended";
 };
@@ -97,6 +102,7 @@ export class Agent extends Client {
   private outages: { server?: string; coordinator?: string } = {};
   private readonly unseenChanges = new WeakMap<AgentEvent, Session>();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
+  private readonly texts = new Map<string, SharedText>(); // by key
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   private claimLostAt = -Infinity;
   private serverTakesBatches = true;
@@ -157,6 +163,14 @@ export class Agent extends Client {
     name: Name,
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]> {
+    // The handle's positions would not count this edit, but the server's would.
+    const edited = writesOf(name, Object(args)).find(
+      ({ op, key }) => TEXT_EDITS.has(op) && this.texts.has(String(key)),
+    );
+    if (edited)
+      return Promise.reject(
+        new Rejected(`'${edited.key}' is open; edit it through its SharedText`),
+      );
     const { pattern, task_id, token, throttled } = (args ?? {}) as Partial<
       Arguments["claim_release"] & Arguments["task_fail"]
     >;
@@ -276,6 +290,23 @@ export class Agent extends Client {
     }
   }
 
+  /**
+   * Opens a text for typing, once it has arrived. An absent key is an empty text. Throws Rejected if
+   * the key has another type, or this agent has it open already.
+   */
+  async sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
+    if (this.texts.has(key)) throw new Rejected(`the shared text '${key}' is already open`);
+    const text = new SharedText(key, this.textOwner(key), options);
+    this.texts.set(key, text);
+    try {
+      await text.open();
+    } catch (error) {
+      await text.close();
+      throw error;
+    }
+    return text;
+  }
+
   /** Follows events such as "claim_lost" or "rejoined", or all of them. */
   events<Name extends AgentEvent["event"]>(...names: Name[]): Feed<AgentEvent & { event: Name }> {
     const wanted = ({ event }: AgentEvent) => names.length === 0 || names.includes(event as Name);
@@ -324,6 +355,7 @@ export class Agent extends Client {
     if (!isSilent && (this.mayHaveMissedTask || (hasOffered && !trouble)))
       this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
+    for (const text of this.texts.values()) this.longWrites.add(text.saved());
     await super.close();
     this.reportLeft("offer", (error) => this.warn(error));
     await this.returnTasks(tasks, this.membership.latest!.headers);
@@ -350,6 +382,22 @@ export class Agent extends Client {
     };
     globalThis.addEventListener?.("pagehide", leave);
     onAbort(closed, () => globalThis.removeEventListener?.("pagehide", leave));
+  }
+
+  private textOwner(key: string): TextOwner {
+    const { calls, connection, openWrites } = this;
+    return {
+      session: () => this.membership.latest!,
+      follow: (onChange) =>
+        new LocalCopy(connection, () => this.currentCursor(key), key, { onChange }),
+      read: (name, args) => calls.run(name, args, { internal: name === "list" }),
+      write: (name, args, { ended }) =>
+        openWrites.track(key, calls.run(name, args, { until: ended })),
+      track: (work) => openWrites.track(key, work),
+      report: connection.report,
+      onClose: () => this.texts.delete(key),
+      closed: connection.closed,
+    };
   }
 
   private lease<Grant extends GrantReply>(
@@ -460,6 +508,8 @@ export class Agent extends Client {
     this.emit(event);
     this.holdings.onEvent(event);
     if (event.event === "membership_lost") this.holdings.onMembershipLost(event.text);
+    if (event.event === "link" && event.writes_delayed)
+      for (const one of this.texts.values()) one.noteDelay(String(text));
     if (event.event === "link")
       this.setOutage(
         "coordinator",

@@ -1,5 +1,6 @@
 // What the calls of a client and those of an agent have in common.
 
+import type { Signal } from "./cancellation.js";
 import { Conflict, NotFound, Overloaded, Timeout, type WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
 import type { HeldClaims } from "./held_claims.js";
@@ -25,6 +26,8 @@ export interface RunOptions {
   basis?: Basis | undefined;
   /** The call has waited for an upload since then. */
   held?: boolean;
+  /** Ends the call like a timeout, so that its error says whether it may have applied. */
+  until?: Signal;
 }
 
 export interface Calls {

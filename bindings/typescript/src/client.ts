@@ -63,9 +63,10 @@ export class Client extends Operations {
   protected calls: Calls;
   protected runningHandlers = 0; // of state requests
   private readonly privacyGuard = new PrivacyGuard();
-  private readonly openWrites: OpenWrites;
+  protected readonly openWrites: OpenWrites;
   private readonly uploads: Uploads;
-  private readonly streamedPuts = new Set<Promise<unknown>>();
+  /** Work that makes further calls, which close() waits for. */
+  protected readonly longWrites = new Set<Promise<unknown>>();
   private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
   private lastHeldCall: Promise<void> | undefined; // resolves when it has been started
 
@@ -145,10 +146,8 @@ export class Client extends Operations {
         this.runInOrder("put", await encoded, { signal, basis, held: true }),
       ),
     );
-    this.streamedPuts.add(result);
-    const reply = this.openWrites
-      .track(key, result)
-      .finally(() => this.streamedPuts.delete(result));
+    this.longWrites.add(result);
+    const reply = this.openWrites.track(key, result).finally(() => this.longWrites.delete(result));
     return reply as Promise<Replies["put"]>;
   }
 
@@ -241,7 +240,7 @@ export class Client extends Operations {
   /** Waits up to 5 s for pending calls, and ends all feeds and copies. */
   async close(): Promise<void> {
     const grace = new Scope().abortAfter(CLOSE_GRACE);
-    const updated = Promise.allSettled([...this.lastUpdateByKey.values(), ...this.streamedPuts]);
+    const updated = Promise.allSettled([...this.lastUpdateByKey.values(), ...this.longWrites]);
     await abortable(
       updated.then(() => this.lastHeldCall).then(() => this.calls.settled()),
       grace.signal,
@@ -313,7 +312,7 @@ export class Client extends Operations {
     return this.read(key, options, load, listed);
   }
 
-  private async currentCursor(pattern: string): Promise<string> {
+  protected async currentCursor(pattern: string): Promise<string> {
     const listing = this.runInOrder(
       "list",
       { glob: pattern, limit: 1, keys_only: true },

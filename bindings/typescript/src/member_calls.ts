@@ -99,7 +99,7 @@ export class MemberCalls implements Calls {
     // Nothing identifies an async function, so each call counts as a caller of its own.
     if (ACQUIRING.has(name)) args.caller ??= `${this.callerPrefix}-${this.lastNumber}`;
     const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
-    const limit = new Scope(this.connection.closed, options.signal);
+    const limit = new Scope(this.connection.closed, options.signal, options.until);
     const waits = WAITING.has(name) && allowed > 0;
     const changes = OPERATIONS[name].reads || name === "sync" ? [] : keysOf(args);
     const pending: Pending = { name, number: ++this.lastNumber, limit, allowed, changes, waits };

@@ -50,7 +50,7 @@ export interface Basis {
 }
 
 /** The writes of a group, those of a task's result, or the call itself. */
-function writesOf(op: string, args: JsonObject): JsonObject[] {
+export function writesOf(op: string, args: JsonObject): JsonObject[] {
   const list = args.entries ?? args.writes;
   return Array.isArray(list)
     ? list.map((one) => ({ op: "put", ...Object(one) }))

@@ -159,9 +159,12 @@ export class Holds {
     work: (held: HeldThread) => T | Promise<T>,
     { wait, ttl, signal }: ThreadHoldOptions = {},
   ): Promise<T> {
-    if (this.runOf(key).block)
+    // A call that a block has started in the background is in its context too, and may wait for it.
+    const grant = await this.client.claim(key, { wait, ttl, signal }).catch((error) => {
+      if (!this.runOf(key).block || !(error instanceof Conflict || error instanceof Timeout))
+        throw error;
       throw new Conflict(`this call is inside another that already holds '${key}'`);
-    const grant = await this.client.claim(key, { wait, ttl, signal });
+    });
     const [block, lost] = [new Block(grant), new AbortController()];
     this.held.add(block);
     // A grant from the queue lasts only seconds until its first renewal.

@@ -1,0 +1,314 @@
+// A text that several people edit at once.
+//
+// With `as_of`, the server reads a position in that revision plus all edits of this membership. The
+// draft is exactly that text, so the server places each edit. To keep it so, the draft takes a newer
+// revision only while it has no edits, and a batch of edits waits for the replies to the last one.
+// Only when that view is lost, as in a restart, are queued edits placed by comparing texts.
+
+import { backOff, ignore, pause, Scope } from "./cancellation.js";
+import { parseCursor, type Position } from "./cursors.js";
+import { isTemporary, Overloaded, Rejected, Timeout, type WaggleError } from "./errors.js";
+import type { OperationName } from "./generated/types.js";
+import { type JsonObject, wellFormed } from "./json.js";
+import type { LocalCopy } from "./local_copy.js";
+import { ownerOf, type Session } from "./membership.js";
+import { type Step, TextDraft } from "./text_draft.js";
+import { commonSuffix, editsBetween, moveIndex, splitsPair, type TextEdit } from "./text_edits.js";
+import { uniqueId } from "./unique_id.js";
+import { valueOf } from "./values.js";
+
+const REREAD_INTERVAL = 500;
+
+export interface TextChange {
+  value: string;
+  /** Applying them in this order turns the previous value into `value`. */
+  edits: TextEdit[];
+  /** Returns the new place of an index of the previous value, such as a caret. */
+  move: (index: number) => number;
+}
+
+export interface SharedTextOptions {
+  /** Called when others' edits or a refusal have changed the value. Own edits do not call it. */
+  onChange?: (change: TextChange) => void;
+  /**
+   * Receives the reason when an edit is refused and undone, or Overloaded when the swarm delays it.
+   * The default is the agent's onError.
+   */
+  onError?: (error: unknown) => void;
+}
+
+/** What a text needs of its agent. */
+export interface TextOwner {
+  session(): Session;
+  follow(onChange: () => void): LocalCopy;
+  read(name: OperationName, args: JsonObject): Promise<JsonObject>;
+  /** Fails instead of continuing in a later membership. */
+  write(name: OperationName, args: JsonObject, session: Session): Promise<JsonObject>;
+  /** Counts the work as an unanswered write. */
+  track(work: Promise<void>): Promise<void>;
+  report(error: unknown): void;
+  onClose(): void;
+  closed: AbortSignal;
+}
+
+/** A step without a final result. If it has applied, a version after `since` has its `tag`. */
+interface Failure {
+  step: Step;
+  tag: string;
+  since: number;
+  error: WaggleError;
+}
+
+/** The server cannot reconstruct the text that the position refers to. */
+function hasLostBase(error: WaggleError): boolean {
+  return error.reason === "base_lost" || /^as_of |^an earlier write to /.test(error.message);
+}
+
+/** Indexes and counts are those of a JavaScript string. */
+export class SharedText {
+  private readonly draft = new TextDraft();
+  private readonly lifetime: Scope;
+  private readonly copy: LocalCopy;
+  /** The revision that positions refer to. */
+  private base: Position = { epoch: "", revision: 0 };
+  /** The revision of the last confirmed edit, or else that of `base`. */
+  private confirmed = 0;
+  /** The membership that has sent the edits since `base`. */
+  private author: Session | undefined;
+  private readonly replies = new Set<Promise<void>>();
+  private failures: Failure[] = [];
+  private sending: Promise<void> | undefined;
+  private refusal: unknown;
+  private isOpen = false;
+  private isRereading = false;
+
+  /** Use Agent.sharedText(). */
+  constructor(
+    readonly key: string,
+    private readonly owner: TextOwner,
+    private readonly options: SharedTextOptions,
+  ) {
+    this.lifetime = new Scope(owner.closed);
+    this.copy = owner.follow(() => this.takeCopy());
+  }
+
+  /** The text with all own edits. */
+  get value(): string {
+    return this.draft.value;
+  }
+
+  insert(index: number, text: string): void {
+    this.edit([{ index, count: 0, text }]);
+  }
+
+  erase(index: number, count = 1): void {
+    this.edit([{ index, count, text: "" }]);
+  }
+
+  /** Makes the edits that lead to `value`. `caret` tells which of several equal letters is new. */
+  set(value: string, caret = value.length): void {
+    const old = this.value;
+    const kept = commonSuffix(old, value.slice(caret));
+    this.edit(editsBetween(old.slice(0, old.length - kept), value.slice(0, value.length - kept)));
+  }
+
+  /** Waits until all edits are stored, however long an outage lasts. Throws if one is refused. */
+  async saved(): Promise<void> {
+    await this.sending;
+  }
+
+  /** Waits like saved(), and stops following. The value stays readable. */
+  async close(): Promise<void> {
+    this.isOpen = false;
+    await this.saved().finally(() => {
+      if (!this.lifetime.aborted) this.owner.onClose();
+      this.lifetime.abort();
+      this.copy.close();
+    });
+  }
+
+  /** Use Agent.sharedText(). */
+  async open(): Promise<void> {
+    await this.copy.open();
+    const record = this.copy.getRecord(this.key);
+    if (record && record.type !== "shared-text" && record.value !== "") {
+      const text = `'${this.key}' is of type ${record.type}, not shared-text`;
+      throw new Rejected(text, { reason: "type_mismatch" });
+    }
+    this.rebase(record, this.copy.cursor);
+    this.isOpen = true;
+  }
+
+  /** The agent calls this when the page closes, because no reply can be awaited then. */
+  sendQueued(): void {
+    if (this.failures.length > 0 || !this.draft.hasEdits) return;
+    // The server accepts only a revision that it has told this membership about.
+    if (!this.author)
+      this.owner.read("list", { glob: this.key, limit: 1, keys_only: true }).catch(ignore);
+    this.author ??= this.owner.session();
+    for (const step of this.draft.takeSteps()) this.replies.add(this.send(step, this.author));
+  }
+
+  /** The agent calls this when the swarm defers its writes, for example because it is full. */
+  noteDelay(reason: string): void {
+    if (this.sending) this.report(new Overloaded(reason));
+  }
+
+  private edit(edits: TextEdit[]): void {
+    this.owner.closed.throwIfAborted();
+    if (!this.isOpen) throw new Rejected(`the shared text '${this.key}' is closed`);
+    const { value } = this;
+    const isIndex = (at: number) =>
+      Number.isInteger(at) && at >= 0 && at <= value.length && !splitsPair(value, at);
+    for (const { index, count, text } of edits) {
+      if (!isIndex(index) || !isIndex(index + count) || count < 0)
+        throw new Rejected(
+          `${index} to ${index + count} is outside the text, or splits a character`,
+        );
+      if (typeof text !== "string" || wellFormed(text) !== text)
+        throw new Rejected("expected a string without half of a surrogate pair");
+    }
+    for (const edit of edits) this.draft.edit(edit);
+    if (this.draft.hasEdits) (this.sending ??= this.sendAll()).catch(ignore);
+  }
+
+  private async sendAll(): Promise<void> {
+    this.refusal = undefined;
+    for (let failures = 0; this.draft.hasEdits && !this.lifetime.aborted;) {
+      this.sendQueued();
+      for (const reply of this.replies) await reply;
+      this.replies.clear();
+      failures = this.failures.length > 0 ? failures + 1 : 0;
+      if (failures > 0) await this.owner.track(this.recover(failures));
+    }
+    this.sending = undefined;
+    if (this.draft.hasEdits)
+      this.refuse(new Timeout(`the agent closed, and edits of '${this.key}' may be lost`));
+    const { refusal } = this;
+    this.takeCopy();
+    if (refusal) throw refusal;
+  }
+
+  private async send(step: Step, author: Session): Promise<void> {
+    const { op, ...position } = step;
+    const [tag, since] = [uniqueId(), this.confirmed];
+    const as_of = `${this.base.epoch}@${this.base.revision}`;
+    const args = { key: this.key, ...position, as_of, metadata: { edit: tag } };
+    try {
+      const { revision } = await this.owner.write(op, args, author);
+      this.confirmed = Math.max(this.confirmed, Number(revision));
+      this.draft.settle(step, "applied");
+    } catch (thrown) {
+      const error = thrown as WaggleError;
+      if (isTemporary(thrown) || hasLostBase(error))
+        this.failures.push({ step, tag, since, error });
+      else this.undo([step], error);
+    }
+  }
+
+  /** Finds out which failed steps were applied, and queues the others again. */
+  private async recover(failures: number): Promise<void> {
+    for (; !this.lifetime.aborted; failures++) {
+      await backOff(failures, this.lifetime);
+      try {
+        // No earlier write applies after this read. After a refusal, the server also requires it.
+        const record = await this.owner.read("get", { key: this.key });
+        const applied = await this.findApplied(record);
+        return this.resume(record, applied);
+      } catch (error) {
+        if (isTemporary(error)) continue;
+        const steps = this.failures.splice(0).map(({ step }) => step);
+        return this.undo(steps, error);
+      }
+    }
+  }
+
+  /** The tags of this agent's unconfirmed edits up to that record, unless the history lacks them. */
+  private async findApplied(record: JsonObject): Promise<Set<unknown> | undefined> {
+    const tags = new Set();
+    const { key } = this;
+    const since = this.failures.find(({ error }) => error instanceof Timeout)?.since;
+    if (since === undefined || Number(record.version ?? 0) <= since) return tags;
+    try {
+      const log = await this.owner.read("log", { key, since, by: ownerOf(this.author!.agent) });
+      for (const { revision } of log.operations as JsonObject[]) {
+        const { metadata } = await this.owner.read("get", { key, at: revision! });
+        tags.add(Object(metadata).edit);
+      }
+      return log.more || Number(log.oldest) > since ? undefined : tags;
+    } catch (error) {
+      if (isTemporary(error)) throw error;
+      return undefined;
+    }
+  }
+
+  private resume(record: JsonObject, applied: Set<unknown> | undefined): void {
+    const failures = this.failures.splice(0);
+    const unknown = failures.filter(({ error }) => !applied && error instanceof Timeout);
+    for (const failure of failures) {
+      // An unknown step is not repeated. The record shows whether it has applied.
+      const isDone = applied?.has(failure.tag) || unknown.includes(failure);
+      this.draft.settle(failure.step, isDone ? "applied" : "queued");
+    }
+    const isEdited = this.confirmed > this.base.revision || applied?.size !== 0;
+    if (isEdited || failures.some(({ error }) => hasLostBase(error)))
+      this.update(() => this.rebase(record, String(record.cursor)));
+    else this.author = undefined; // any membership can go on from `base`
+    if (unknown[0]) this.refuse(unknown[0].error);
+  }
+
+  private takeCopy(): void {
+    if (!this.isOpen || this.lifetime.aborted || this.sending || this.isRereading) return;
+    const { cursor } = this.copy;
+    const { epoch, revision } = parseCursor(cursor);
+    if (epoch !== this.base.epoch) void this.reread();
+    else if (revision >= this.confirmed)
+      this.update(() => this.rebase(this.copy.getRecord(this.key), cursor));
+  }
+
+  /** The revisions of two epochs do not tell whether the copy has this agent's edits. A read has. */
+  private async reread(): Promise<void> {
+    this.isRereading = true;
+    const { confirmed } = this;
+    const record = await this.owner.read("get", { key: this.key }).catch(ignore);
+    if (record && !this.sending && confirmed === this.confirmed)
+      this.update(() => this.rebase(record, String(record.cursor)));
+    await pause(REREAD_INTERVAL, this.lifetime);
+    this.isRereading = false;
+    this.takeCopy();
+  }
+
+  private rebase(record: JsonObject | undefined, cursor: string): void {
+    this.draft.rebase(record?.type === "shared-text" ? String(valueOf(record)) : "");
+    this.base = parseCursor(cursor);
+    this.confirmed = this.base.revision;
+    this.author = undefined;
+  }
+
+  /** Tells the program what `action` does to the value. */
+  private update(action: () => void): void {
+    const before = this.value;
+    action();
+    const { value } = this;
+    if (value === before) return;
+    const edits = editsBetween(before, value);
+    const move = (index: number) => moveIndex(index, edits);
+    const notify = async () => this.options.onChange?.({ value, edits, move });
+    notify().catch(this.owner.report);
+  }
+
+  private undo(steps: Step[], error: unknown): void {
+    this.update(() => steps.forEach((step) => this.draft.settle(step, "refused")));
+    this.refuse(error);
+  }
+
+  private refuse(error: unknown): void {
+    this.refusal ??= error;
+    this.report(error);
+  }
+
+  private report(error: unknown): void {
+    const notify = async () => (this.options.onError ?? this.owner.report)(error);
+    notify().catch(ignore);
+  }
+}

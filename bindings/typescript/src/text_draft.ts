@@ -1,0 +1,109 @@
+// A shared text with the edits that the server has not confirmed. It does no I/O.
+
+import { editsBetween, type TextEdit } from "./text_edits.js";
+
+/** An operation with its arguments. `at` and `count` are in Unicode scalar values. */
+export type Step =
+  { op: "insert"; at: number; text: string } | { op: "erase"; at: number; count: number };
+
+/** A piece of the text, and the unconfirmed edits that insert and erase it. */
+interface Span {
+  text: string;
+  insert?: Step | "queued" | undefined;
+  erase?: Step | "queued" | undefined;
+}
+
+const isShown = (span: Span) => !span.erase;
+const isConfirmed = (span: Span) => !span.insert;
+
+export class TextDraft {
+  private spans: Span[] = [];
+
+  get value(): string {
+    return this.join(isShown);
+  }
+
+  get hasEdits(): boolean {
+    return this.spans.some(({ insert, erase }) => insert || erase);
+  }
+
+  edit({ index, count, text }: TextEdit): void {
+    const start = this.split(index, isShown);
+    const end = this.split(index + count, isShown);
+    for (const span of this.spans.slice(start, end)) span.erase ??= "queued";
+    this.spans.splice(end, 0, { text, insert: "queued" });
+    this.tidy();
+  }
+
+  /**
+   * Returns the queued edits, which then count as sent. They run from the end of the text to its
+   * start, so each position is right even if the server refuses another of them.
+   */
+  takeSteps(): Step[] {
+    const steps: Step[] = [];
+    let at = 0; // in the text with all edits that were sent before
+    for (const span of this.spans) {
+      if (span.insert === "queued") {
+        steps.push((span.insert = { op: "insert", at, text: span.text }));
+      } else if (!span.erase || span.erase === "queued") {
+        const count = [...span.text].length;
+        if (span.erase) steps.push((span.erase = { op: "erase", at, count }));
+        at += count;
+      }
+    }
+    return steps.reverse();
+  }
+
+  /** Takes what has become of a step that was sent. */
+  settle(step: Step, fate: "applied" | "refused" | "queued"): void {
+    const removes = fate === (step.op === "insert" ? "refused" : "applied");
+    for (const span of this.spans.filter((one) => one[step.op] === step)) {
+      span[step.op] = fate === "queued" ? fate : undefined;
+      if (removes) span.text = "";
+    }
+    this.tidy();
+  }
+
+  /** Moves the queued edits onto a newer text, which has all confirmed ones. None may be in flight. */
+  rebase(newer: string): void {
+    for (const { index, count, text } of editsBetween(this.join(isConfirmed), newer)) {
+      const start = this.split(index, isConfirmed);
+      let end = this.split(index + count, isConfirmed);
+      for (const span of this.spans.slice(start, end).filter(isConfirmed)) span.text = "";
+      while (this.spans[end]?.insert) end++; // typing stays with the text before it
+      this.spans.splice(end, 0, { text });
+    }
+    this.tidy();
+  }
+
+  private join(counts: (span: Span) => boolean): string {
+    return this.spans.map((span) => (counts(span) ? span.text : "")).join("");
+  }
+
+  /** Makes the first `length` code units that count end with a span. Returns the next span's index. */
+  private split(length: number, counts: (span: Span) => boolean): number {
+    let next = 0;
+    while (length > 0) {
+      const span = this.spans[next++]!;
+      if (!counts(span)) continue;
+      if (length < span.text.length) {
+        this.spans.splice(next, 0, { ...span, text: span.text.slice(length) });
+        span.text = span.text.slice(0, length);
+      }
+      length -= span.text.length;
+    }
+    return next;
+  }
+
+  /** Drops what was erased before it was sent, and joins neighbours that one step can cover. */
+  private tidy(): void {
+    const spans: Span[] = [];
+    for (const span of this.spans) {
+      if (!span.text || (span.insert === "queued" && span.erase)) continue;
+      const last = spans.at(-1);
+      if (last && last.insert === span.insert && last.erase === span.erase) last.text += span.text;
+      else spans.push(span);
+    }
+    this.spans = spans;
+  }
+}

@@ -1,0 +1,203 @@
+// The handle of a shared text, without a browser.
+
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { editsBetween, moveIndex } from "../../bindings/typescript/dist/text_edits.js";
+import { scenario, until } from "./fixture.mjs";
+
+/** Returns a function that draws an integer below its argument. */
+function seeded(seed) {
+  return (limit) => {
+    seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
+    return Math.floor((seed / 2 ** 32) * limit);
+  };
+}
+
+function applied(text, edits) {
+  for (const edit of edits)
+    text = text.slice(0, edit.index) + edit.text + text.slice(edit.index + edit.count);
+  return text;
+}
+
+/** Also ends the streams that loseAnswerTo() has stalled. */
+async function restart(swarm) {
+  swarm.disconnect();
+  await swarm.restart();
+  swarm.offline = false;
+}
+
+async function open(swarm, id, options, agentOptions) {
+  const agent = await swarm.agent(id, agentOptions);
+  return [await agent.sharedText("notes", options), agent];
+}
+
+await test("the edits between two texts turn one into the other, and split no emoji", () => {
+  const random = seeded(1);
+  const letters = ["a", "b", " ", "🐝", "🐞", "🠝"];
+  const draw = () => Array.from({ length: random(200) }, () => letters[random(6)]).join("");
+  for (let round = 0; round < 500; round++) {
+    const [before, after] = [draw(), draw()];
+    const edits = editsBetween(before, after);
+    assert.equal(applied(before, edits), after);
+    for (const { index, count, text } of edits)
+      assert.doesNotMatch(`${before.slice(index, index + count)} ${text}`, /\p{Surrogate}/u);
+  }
+});
+
+await test("a caret between two distant edits keeps its place", () => {
+  const lines = Array.from({ length: 5000 }, (_, number) => `this is line ${number}\n`);
+  const before = lines.join("");
+  const after = ["pasted ".repeat(3000), ...lines.slice(0, 4000), ...lines.slice(4500)].join("");
+  const caret = moveIndex(before.indexOf("line 2500"), editsBetween(before, after));
+  assert.equal(caret, after.indexOf("line 2500"));
+});
+
+// Every character is unique, so the stored text shows where each edit has landed.
+for (const seed of [1, 2, 3])
+  await scenario(`three typists keep every edit in its place (seed ${seed})`, async (swarm) => {
+    const random = seeded(seed);
+    const [expected, seen, texts, screens] = [new Set(), new Set(), [], ["", "", ""]];
+    let typed = 0;
+    const fresh = () => String.fromCodePoint((random(2) ? 0x4e00 : 0x20000) + typed++);
+    for (const number of screens.keys()) {
+      const onChange = ({ edits }) => (screens[number] = applied(screens[number], edits));
+      texts.push((await open(swarm, `typist${number}`, { onChange }))[0]);
+    }
+    swarm.latency = 3;
+    for (let turn = 0; turn < 300; turn++) {
+      if (turn === 100) swarm.loseAnswerTo(seed % 2 ? "insert" : "erase", () => restart(swarm));
+      if (turn === 200) await Promise.all(texts.map((text) => text.saved()));
+      const number = random(3);
+      const [text, characters] = [texts[number], [...screens[number]]];
+      const at = random(characters.length + 1);
+      const added = Array.from({ length: random(3) }, fresh);
+      const erased = characters.splice(at, random(4) ? 0 : random(4), ...added);
+      const index = characters.slice(0, at).join("").length;
+      screens[number] = characters.join("");
+      if (random(2)) {
+        text.set(screens[number], index + added.join("").length);
+      } else {
+        text.erase(index, erased.join("").length);
+        text.insert(index, added.join(""));
+      }
+      assert.equal(text.value, screens[number]);
+      for (const one of added) expected.add(one);
+      for (const one of erased) expected.delete(one);
+      seen.add(text.value);
+      await (random(4) ? setImmediate() : sleep(random(30)));
+    }
+    await Promise.all(texts.map((text) => text.saved()));
+    const stored = await swarm.client().get("notes");
+    assert.deepEqual([...stored].sort(), [...expected].sort());
+    for (const screen of seen) {
+      const places = [...screen].map((one) => stored.indexOf(one)).filter((place) => place >= 0);
+      assert.deepEqual(
+        places,
+        [...places].sort((a, b) => a - b),
+      );
+    }
+    await until(() => screens.every((screen) => screen === stored));
+  });
+
+await scenario("an edit whose answer is lost in a restart applies once", async (swarm) => {
+  const [text] = await open(swarm, "ada");
+  const [twin] = await open(swarm, "ada"); // the log has one name for both instances
+  text.insert(0, "🐝 a");
+  await text.saved();
+  await until(() => twin.value === "🐝 a");
+  swarm.loseAnswerTo("insert", async () => {
+    await restart(swarm);
+    twin.insert(0, "a ");
+  });
+  for (const letter of "aab") text.insert(text.value.length, letter);
+  await text.saved();
+  await twin.saved();
+  assert.equal(await swarm.client().get("notes"), "a 🐝 aaab");
+});
+
+await scenario("a text follows a store that has started anew", async (swarm) => {
+  const [text] = await open(swarm, "ada");
+  for (const letter of "old") await (text.insert(0, letter), text.saved());
+  await swarm.kill();
+  rmSync(join(swarm.directory, "store"), { recursive: true });
+  await swarm.serve();
+  await swarm.client().append("notes", { text: "new" });
+  await until(() => text.value === "new");
+  text.insert(3, "!");
+  await text.saved();
+  assert.equal(await swarm.client().get("notes"), "new!");
+  assert.match(String(swarm.errors.pop()), /writes_lost/);
+});
+
+await scenario("indexes are those of JavaScript, and bad ones change nothing", async (swarm) => {
+  const [text, ada] = await open(swarm, "ada");
+  text.insert(0, "🐝 hello world");
+  text.erase(text.value.indexOf("hello"), 6);
+  for (const index of [-1, 1, 2.5, 9])
+    assert.throws(() => text.insert(index, "x"), waggle.Rejected);
+  assert.throws(() => text.erase(0), waggle.Rejected);
+  assert.throws(() => text.insert(0, "\ud83d"), waggle.Rejected);
+  await assert.rejects(ada.append("notes", { text: "x" }), waggle.Rejected);
+  await assert.rejects(ada.sharedText("notes"), waggle.Rejected);
+  await text.close();
+  assert.throws(() => text.insert(0, "x"), waggle.Rejected);
+  assert.equal((await ada.sharedText("notes")).value, "🐝 world");
+});
+
+await scenario("closing the agent stores the queued edits", async (swarm) => {
+  const [text, ada] = await open(swarm, "ada");
+  for (const letter of "abc") text.insert(text.value.length, letter);
+  await ada.close();
+  assert.equal(await swarm.client().get("notes"), "abc");
+});
+
+await scenario("a key of another type is refused", async (swarm) => {
+  const refusals = [];
+  const [text, ada] = await open(swarm, "ada", { onError: (error) => refusals.push(error.reason) });
+  await ada.incr("notes");
+  text.insert(0, "x");
+  await assert.rejects(text.saved(), { reason: "type_mismatch" });
+  assert.deepEqual([text.value, refusals], ["", ["type_mismatch"]]);
+  await text.close();
+  await assert.rejects(ada.sharedText("notes"), { reason: "type_mismatch" });
+});
+
+await scenario("denied edits are reported and undone, and later ones work", async (swarm) => {
+  const bob = await swarm.agent("bob");
+  await bob.append("notes", { text: "hello" });
+  await bob.claim("notes");
+  const shown = [];
+  const [text] = await open(swarm, "ada", { onChange: ({ value }) => shown.push(value) });
+  text.insert(0, "oh, ");
+  text.erase(4, 2);
+  await assert.rejects(text.saved(), waggle.Denied);
+  assert.deepEqual(shown, ["llo", "hello"]);
+  assert.deepEqual(
+    swarm.errors.splice(0).map(({ name }) => name),
+    ["Denied", "Denied"],
+  );
+  await bob.claimRelease("notes");
+  text.insert(5, "!");
+  await text.saved();
+  assert.equal(await bob.get("notes"), "hello!");
+});
+
+await scenario("a full swarm is reported, and takes the edits once it has room", async (swarm) => {
+  swarm.config = '[limits]\nstate_bytes_max = "64KiB"\n';
+  await swarm.restart();
+  const delays = [];
+  const onError = (error) => delays.push(error);
+  const [text] = await open(swarm, "ada", { onError }, { timeout: "1s" });
+  await swarm.client().put("padding", "x".repeat(100_000));
+  for (const letter of "abc") text.insert(text.value.length, letter);
+  await until(() => delays.length > 0 && swarm.count("get") > 0); // the edit has timed out
+  await swarm.client().delete("padding");
+  await text.saved();
+  assert(delays.every((error) => error instanceof waggle.Overloaded));
+  assert.equal(await swarm.client().get("notes"), "abc");
+});
