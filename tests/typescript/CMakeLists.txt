@@ -11,13 +11,14 @@ waggle_add_test(typescript_pack
   COMMAND "${PROJECT_SOURCE_DIR}/bindings/typescript/pack.sh" "${package}")
 waggle_python_tests(typescript ${environment})
 foreach(name IN ITEMS agent_test browser_test encoding_test faults_test large_values_test
-    local_copy_test network_test rejoin_test returning_test shared_text_test slow_link_test
-    work_test)
+    local_copy_test network_test page_end_test rejoin_test returning_test shared_text_test
+    slow_link_test work_test)
   waggle_add_test(typescript_${name} COMMAND node ${name}.mjs ENVIRONMENT ${environment})
 endforeach()
 
 set_tests_properties(typescript_pack PROPERTIES FIXTURES_SETUP typescript)
 waggle_set_tests("_test$" FIXTURES_REQUIRED typescript)
-set_property(TEST typescript_browser_test APPEND PROPERTY FIXTURES_REQUIRED dashboard)
+set_property(TEST typescript_browser_test typescript_page_end_test
+  APPEND PROPERTY FIXTURES_REQUIRED dashboard)
 set_tests_properties(typescript_runtimes_test PROPERTIES LABELS long)
-waggle_busy_tests("_(browser|package)_test")
+waggle_busy_tests("_(browser|package|page_end)_test")

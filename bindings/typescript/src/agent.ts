@@ -25,6 +25,7 @@ import { LocalCopy } from "./local_copy.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
+import { type Quota, runAtPageEnd } from "./page_end.js";
 import { writesOf } from "./received_versions.js";
 import { SharedText, type SharedTextOptions, type TextOwner } from "./shared_text.js";
 import { Supervisor } from "./supervisor.js";
@@ -345,6 +346,22 @@ export class Agent extends Client {
     return (this.closing ??= this.leave());
   }
 
+  /**
+   * A request to leave could overtake the writes, so it is made only if the page lives to see their
+   * replies. The claims are released behind them instead.
+   */
+  protected override sendLast(quota: Quota): string[] {
+    for (const text of this.texts.values()) text.sendQueued();
+    const tasks = [...this.openTasks].map(
+      ([pattern, { grant }]) => [pattern, grant.token] as const,
+    );
+    for (const [pattern, token] of [...Object.entries(this.claims.tokens()), ...tasks])
+      this.calls.run("claim_release", { pattern, token }).catch(ignore);
+    void this.calls.settled().then(() => this.membership.leave());
+    const sent = super.sendLast(quota);
+    return this.outages.server ? [] : sent;
+  }
+
   private async leave(): Promise<void> {
     this.claiming.abort(new Closed("the client is closed"));
     await pause(0); // lets the tasks that were just granted register
@@ -377,11 +394,11 @@ export class Agent extends Client {
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
     // A page that is closed or reloaded frees its name and claims at once.
     const leave = () => {
+      if (!this.openWrites.isEmpty) return; // see sendLast()
       void this.returnTasks([...this.openTasks.values()], {}); // may arrive after the membership ends
       void this.membership.leave();
     };
-    globalThis.addEventListener?.("pagehide", leave);
-    onAbort(closed, () => globalThis.removeEventListener?.("pagehide", leave));
+    onAbort(closed, runAtPageEnd(leave));
   }
 
   private textOwner(key: string): TextOwner {

@@ -5,6 +5,7 @@ import { Conflict, NotFound, Overloaded, Timeout, type WaggleError } from "./err
 import type { OperationName } from "./generated/types.js";
 import type { HeldClaims } from "./held_claims.js";
 import type { JsonObject } from "./json.js";
+import type { Quota } from "./page_end.js";
 import type { Basis, ReceivedVersions } from "./received_versions.js";
 import { type Duration, durationText, millis } from "./values.js";
 
@@ -37,6 +38,13 @@ export interface Calls {
   run(name: OperationName, args: JsonObject, options?: RunOptions): Promise<JsonObject>;
   /** Resolves when the calls so far have ended, except for waits and rounds. */
   settled(): Promise<unknown>;
+  /** Makes pending writes outlive the page, as far as it can. Returns their writeName(). */
+  sendLast(quota: Quota): string[];
+}
+
+/** How a warning names a write. */
+export function writeName(name: OperationName, args: object): string {
+  return String((args as JsonObject).key ?? name);
 }
 
 /** How long the server may take by design, in addition to the client's timeout. */

@@ -1,4 +1,4 @@
-import { ACQUIRING, type Calls, type RunOptions } from "./calls.js";
+import { ACQUIRING, type Calls, type RunOptions, writeName } from "./calls.js";
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Change, followBatches, FROM_START } from "./changes.js";
 import { ClientCalls } from "./client_calls.js";
@@ -12,6 +12,7 @@ import type { JsonObject } from "./json.js";
 import { blobOf, bytesOf, loadValue, streamOf } from "./large_values.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
 import { OpenWrites } from "./open_writes.js";
+import type { Quota } from "./page_end.js";
 import { PrivacyGuard } from "./privacy_guard.js";
 import type { Basis } from "./received_versions.js";
 import { type ByteSource, Uploads } from "./uploads.js";
@@ -74,7 +75,7 @@ export class Client extends Operations {
     super();
     this.connection = new Connection(options);
     this.calls = new ClientCalls(this.connection);
-    this.openWrites = new OpenWrites(this.connection.report);
+    this.openWrites = new OpenWrites(this.connection.report, (quota) => this.sendLast(quota));
     this.uploads = new Uploads(this.connection);
   }
 
@@ -99,7 +100,7 @@ export class Client extends Operations {
     }) as Promise<Replies[Name]>;
     this.calls.claims?.noteCall(name, others as JsonObject, result);
     if (OPERATIONS[name].reads || ACQUIRING.has(name) || name === "sync") return await result;
-    return await this.openWrites.track(String((others as JsonObject).key ?? name), result);
+    return await this.openWrites.track(writeName(name, others), result);
   }
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */
@@ -252,6 +253,11 @@ export class Client extends Operations {
   /** Calls close() at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** The page is closing with pending writes. */
+  protected sendLast(quota: Quota): string[] {
+    return this.calls.sendLast(quota);
   }
 
   private withBasis(

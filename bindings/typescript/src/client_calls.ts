@@ -9,6 +9,7 @@ import {
   type RunOptions,
   Wait,
   WAITING,
+  writeName,
 } from "./calls.js";
 import { abortable, ignore, pause, Scope } from "./cancellation.js";
 import { ClientQueue } from "./client_queue.js";
@@ -16,8 +17,9 @@ import type { Connection } from "./connection.js";
 import { isTemporary, Rejected, Unavailable } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
-import type { JsonObject } from "./json.js";
+import { type JsonObject, toJson } from "./json.js";
 import { POLL_INTERVAL } from "./long_requests.js";
+import type { Quota } from "./page_end.js";
 import { retry, type RetryPolicy, unknownOutcome } from "./retry.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -46,6 +48,8 @@ function asksIfUnchanged(args: JsonObject): boolean {
 
 export class ClientCalls implements Calls {
   private readonly queue = new ClientQueue();
+  /** The names of the running writes that are safe to send again. */
+  private readonly repeatable = new Map<Request, string>();
   private unreachable = false; // the last call gave up
 
   constructor(private readonly connection: Connection) {}
@@ -75,6 +79,20 @@ export class ClientCalls implements Calls {
 
   settled(): Promise<unknown> {
     return this.queue.after();
+  }
+
+  /** A write that waits for an earlier one is left out, because it could overtake that. */
+  sendLast(quota: Quota): string[] {
+    const { closed, servers } = this.connection;
+    const sent = [];
+    for (const [request, name] of this.repeatable) {
+      const bytes = new Blob([toJson(request.body)]).size;
+      if (bytes > quota.bytes) continue;
+      quota.bytes -= bytes;
+      servers.current.exchange({ ...request, keepalive: true }, closed).catch(ignore);
+      sent.push(name);
+    }
+    return this.unreachable ? [] : sent;
   }
 
   /** The first attempt does not wait, and only it holds up later calls. */
@@ -129,6 +147,8 @@ export class ClientCalls implements Calls {
     const scope = new Scope(closed, signal);
     const attempt = (limit: AbortSignal) =>
       servers.use((server, stop) => server.exchange(request, stop), limit);
+    if (policy.repeat === "deduplicated" && allowed === 0 && !ACQUIRING.has(name))
+      this.repeatable.set(request, writeName(name, body));
     try {
       const reply = await retry(attempt, policy, scope.signal);
       this.unreachable = false;
@@ -138,6 +158,7 @@ export class ClientCalls implements Calls {
       if (reads || !closed.aborted || error !== closed.reason) throw error;
       throw unknownOutcome("closed before the answer came");
     } finally {
+      this.repeatable.delete(request);
       scope.detach();
     }
   }

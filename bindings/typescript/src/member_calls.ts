@@ -9,6 +9,7 @@ import {
   type RunOptions,
   Wait,
   WAITING,
+  writeName,
 } from "./calls.js";
 import {
   backOff,
@@ -30,6 +31,7 @@ import { type JsonObject, sizeOf } from "./json.js";
 import { FIRST_WINDOW } from "./link.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
+import type { Quota } from "./page_end.js";
 import { ReceivedVersions } from "./received_versions.js";
 import { failureTimer, unknownOutcome } from "./retry.js";
 import type { Request } from "./transport.js";
@@ -125,6 +127,10 @@ export class MemberCalls implements Calls {
   settled(): Promise<unknown> {
     const short = [...this.blocking].filter(([{ allowed }]) => allowed === 0);
     return Promise.allSettled(short.map(([, result]) => result));
+  }
+
+  sendLast(quota: Quota): string[] {
+    return this.membership.sendAll(quota);
   }
 
   /** Sends a line that is harmless to repeat, and waits for its reply until `signal` is aborted. */
@@ -266,6 +272,7 @@ export class MemberCalls implements Calls {
       },
       repeatable: reads || REPEATABLE.has(name) || (name === "sync" && !spendsOffers),
       internal,
+      name: reads ? undefined : writeName(name, args),
     };
     const giveUp = (sent: Call) => {
       // A release is still delivered, because until then writes are refused or others wait.

@@ -20,6 +20,7 @@ import { type JsonObject, sizeOf } from "./json.js";
 import { POLL_INTERVAL } from "./long_requests.js";
 import { MemberStream } from "./member_stream.js";
 import { type Call, Outbox } from "./outbox.js";
+import type { Quota } from "./page_end.js";
 import { failureTimer } from "./retry.js";
 import { outcomeOf, type Request, type Transport } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -146,6 +147,16 @@ export class Membership {
     return !isTemporary(outcome) && !limit.signal.aborted;
   }
 
+  /** Sends the queued calls so that they outlive the page. Returns the writes among them. */
+  sendAll(quota: Quota): string[] {
+    const session = this.latest!;
+    if (session.ended.aborted) return [];
+    const { body, names } = this.outbox.sendAll(quota);
+    const request = { ...batchOf(session, body), keepalive: true };
+    session.server.exchange(request, session.ended).catch(ignore);
+    return names;
+  }
+
   /** If this fails, the server ends the membership after its time to live. */
   leave(): Promise<boolean> {
     return this.sendLast({ method: "DELETE", path: "members" });
@@ -261,7 +272,7 @@ export class Membership {
       if (isTemporary(error) || isGone(error) || error instanceof Denied) throw error;
       throw new Unavailable((error as Error).message);
     }
-    outbox.accept();
+    outbox.accept(reply.accepted);
     session.server = this.server;
     for (const { id, data } of reply.events) this.receive(session, id, data as JsonObject);
     this.noteBacklog(session, reply);

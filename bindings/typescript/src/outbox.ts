@@ -3,6 +3,7 @@
 
 import { Rejected, WaggleError } from "./errors.js";
 import { type JsonObject, toJson } from "./json.js";
+import type { Quota } from "./page_end.js";
 import { unknownOutcome } from "./retry.js";
 
 const BATCH_LINES_MAX = 512;
@@ -31,6 +32,8 @@ export interface Call {
   readonly urgent?: boolean;
   /** See RunOptions. */
   readonly internal?: boolean;
+  /** Of a write; see writeName(). */
+  readonly name?: string | undefined;
 }
 
 interface Entry {
@@ -89,26 +92,25 @@ export class Outbox {
 
   /** Numbers the next calls, once the server has accepted the earlier ones. */
   fill(): void {
-    if (this.batch.length > 0) return;
-    if (this.asked) this.append({ asked: this.asked });
-    this.asked = 0;
-    // The server must learn of an abandoned reply before that is confirmed.
-    for (const seq of this.abandoned) {
-      if (!this.append({ abandon: seq })) return;
-      this.abandoned.delete(seq);
+    if (this.batch.length === 0) this.extend();
+  }
+
+  /**
+   * The body of a last request, and the names of the writes that the server then has. It repeats
+   * the batch in progress, which may not have arrived, and adds as many further calls as fit.
+   */
+  sendAll(quota: Quota): { body: string; names: string[] } {
+    this.extend();
+    const lines = [toJson({ seq: this.nextSeq })];
+    for (const { text, entry } of this.batch) {
+      // No refusal of another request shows that this one had no effect.
+      if (entry) entry.deliveries = Infinity;
+      quota.bytes -= encoder.encode(text).length + 1;
+      if (quota.bytes >= 0) lines.push(text);
     }
-    // Restoring a membership can take more lines than may be unconfirmed.
-    if (this.onlyUrgent && this.urgent.size > 0) this.confirm(this.received);
-    for (const entry of this.urgent) if (!this.append(entry.call.line(), entry)) return;
-    for (const entry of this.unsent) {
-      this.onlyUrgent = false;
-      if (!this.confirm(entry.received)) return;
-      const preface = entry.call.preface?.();
-      if (preface && !this.append(preface.line)) return;
-      preface?.onSent();
-      if (!this.append(entry.call.line(), entry)) return;
-    }
-    this.confirm(this.received);
+    const end = this.nextSeq + lines.length - 1;
+    const names = [...this.numbered].flatMap(([seq, { call }]) => (seq < end && call.name) || []);
+    return { body: lines.join("\n"), names };
   }
 
   /** The body of a request. Until refuse() says otherwise, its calls may have been delivered. */
@@ -118,9 +120,10 @@ export class Outbox {
     return [toJson({ seq: this.nextSeq, ...header }), ...lines].join("\n");
   }
 
-  accept(): void {
-    this.nextSeq += this.batch.length;
-    [this.batch, this.batchBytes] = [[], 0];
+  /** The server has the lines up to this number. sendAll() may have added later ones. */
+  accept(last = Infinity): void {
+    this.nextSeq += this.batch.splice(0, last + 1 - this.nextSeq).length;
+    if (this.batch.length === 0) this.batchBytes = 0;
   }
 
   /** The last request had no effect. With `error`, its calls fail instead of being repeated. */
@@ -155,6 +158,28 @@ export class Outbox {
 
   limitBodies(bytes: number): void {
     this.bodyBytesMax = bytes - HEADER_BYTES;
+  }
+
+  private extend(): void {
+    if (this.asked) this.append({ asked: this.asked });
+    this.asked = 0;
+    // The server must learn of an abandoned reply before that is confirmed.
+    for (const seq of this.abandoned) {
+      if (!this.append({ abandon: seq })) return;
+      this.abandoned.delete(seq);
+    }
+    // Restoring a membership can take more lines than may be unconfirmed.
+    if (this.onlyUrgent && this.urgent.size > 0) this.confirm(this.received);
+    for (const entry of this.urgent) if (!this.append(entry.call.line(), entry)) return;
+    for (const entry of this.unsent) {
+      this.onlyUrgent = false;
+      if (!this.confirm(entry.received)) return;
+      const preface = entry.call.preface?.();
+      if (preface && !this.append(preface.line)) return;
+      preface?.onSent();
+      if (!this.append(entry.call.line(), entry)) return;
+    }
+    this.confirm(this.received);
   }
 
   private confirm(event: number): boolean {

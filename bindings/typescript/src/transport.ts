@@ -164,6 +164,7 @@ export class Transport {
     const { link } = this;
     const { body: data, onData } = request;
     const whole = typeof data === "string" || data instanceof Uint8Array ? data : toJson(data);
+    if (request.keepalive) return ask(request, whole); // there is no time for parts
     const body = typeof whole === "string" ? encoder.encode(whole) : whole;
     const part: Request = { method: "POST", path: "parts", fields: ["ok"], onData };
     for (let attempt = 0; attempt < UPLOAD_ATTEMPTS && !link.hasRoomFor(body.length); attempt++) {
