@@ -1,28 +1,10 @@
 // The package in Chromium, on a page whose origin differs from the coordinator's.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { readFile } from "node:fs/promises";
-import { createServer } from "node:http";
 
 import { launchBrowser } from "../dashboard/fixture.mjs";
 import { PATIENCE, scenario, until } from "./fixture.mjs";
-
-const DIST = new URL("../../bindings/typescript/dist", import.meta.url);
-const PAGE = `<script type="module">
-  import * as waggle from "/index.js";
-  window.waggle = waggle;
-</script>`;
-
-async function serveSite() {
-  const site = createServer(async ({ url }, response) => {
-    const isScript = /^[\w/]+\.js$/.test(url);
-    response.setHeader("Content-Type", isScript ? "text/javascript" : "text/html");
-    response.end(isScript ? await readFile(new URL(DIST + url)) : PAGE);
-  });
-  await once(site.listen(0, "127.0.0.1").unref(), "listening");
-  return `http://127.0.0.1:${site.address().port}`;
-}
+import { serveSite } from "./site.mjs";
 
 const [allowed, foreign] = [await serveSite(), await serveSite()];
 const flags = () => ["--http-allowed-origins", allowed];
@@ -65,6 +47,25 @@ await scenario(
     // Without the page's farewell, its membership would last 30 s.
     await until(() => swarm.requests.some(({ method }) => method === "DELETE"));
     await node.hold("plan", () => {}, { wait: PATIENCE });
+    await page.close();
+  },
+  flags,
+);
+
+await scenario(
+  "a write applies once although the browser repeats its request after a restart",
+  async (swarm) => {
+    const page = await openTab(swarm);
+    const connect = async (options) => {
+      window.agent = await window.waggle.Agent.connect(options);
+      await window.agent.put("visits", 0); // it repeats a request only on a reused connection
+    };
+    await page.evaluate(connect, { url: swarm.url, timeout: PATIENCE });
+    swarm.loseAnswerTo("incr", () => swarm.restart());
+    const outcome = await page.evaluate(() =>
+      window.agent.incr("visits").catch(({ name }) => name),
+    );
+    assert.deepEqual([outcome, await swarm.client().get("visits")], ["Timeout", 1]);
     await page.close();
   },
   flags,

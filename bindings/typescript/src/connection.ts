@@ -27,6 +27,7 @@ export interface ClientOptions {
   onError?: (error: unknown) => void;
 }
 
+export const IN_BROWSER = "document" in globalThis || "importScripts" in globalThis;
 const LONG_REQUESTS_IN_BROWSERS = 4;
 
 export class Connection {
@@ -50,8 +51,7 @@ export class Connection {
       .map((url) => new Transport(url, options.token, options.swarm, this.link));
     this.extension = () => (options.timeout ? 0 : this.link.timeLeft(this.timeout));
     this.servers = new Servers(all, this.timeout, this.closed);
-    const inBrowser = "document" in globalThis || "importScripts" in globalThis;
-    const limit = options.longRequests ?? (inBrowser ? LONG_REQUESTS_IN_BROWSERS : Infinity);
+    const limit = options.longRequests ?? (IN_BROWSER ? LONG_REQUESTS_IN_BROWSERS : Infinity);
     this.longRequests = new LongRequests(this.servers, limit);
     this.streams = new EventStreams(this.servers, this.longRequests);
     this.report = options.onError ?? ((error) => console.error("waggle:", error));

@@ -3,7 +3,7 @@
 
 import { AcknowledgedWrites } from "./acknowledged_writes.js";
 import { abortable, backOff, ignore, pause, Scope } from "./cancellation.js";
-import type { Connection } from "./connection.js";
+import { type Connection, IN_BROWSER } from "./connection.js";
 import {
   Denied,
   isTemporary,
@@ -267,8 +267,10 @@ export class Membership {
     try {
       reply = (await answer.finally(() => (this.busySince = Infinity))) as CallsAccepted;
     } catch (error) {
+      // A browser repeats a request whose connection breaks, so this may answer only the repeat.
+      const inDoubt = error instanceof Timeout || (IN_BROWSER && !(error instanceof Rejected));
       // Only a proxy rejects a whole batch, for example for its size.
-      if (!(error instanceof Timeout)) outbox.refuse(error instanceof Rejected ? error : undefined);
+      if (!inDoubt) outbox.refuse(error instanceof Rejected ? error : undefined);
       if (isTemporary(error) || isGone(error) || error instanceof Denied) throw error;
       throw new Unavailable((error as Error).message);
     }
