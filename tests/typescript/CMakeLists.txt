@@ -3,6 +3,7 @@ file(GLOB scripts CONFIGURE_DEPENDS *.mjs)
 foreach(file IN LISTS scripts)
   configure_file("${file}" . COPYONLY)
 endforeach()
+configure_file("${PROJECT_SOURCE_DIR}/examples/shared_text/index.html" shared_text.html COPYONLY)
 
 set(package "${PROJECT_BINARY_DIR}/bindings/typescript")
 set(environment "WAGGLE_TYPESCRIPT=${package}" "PYTHONPATH=${python_path}")
@@ -12,13 +13,13 @@ waggle_add_test(typescript_pack
 waggle_python_tests(typescript ${environment})
 foreach(name IN ITEMS agent_test browser_test encoding_test faults_test large_values_test
     local_copy_test network_test page_end_test rejoin_test returning_test shared_text_test
-    slow_link_test work_test)
+    slow_link_test typing_test work_test)
   waggle_add_test(typescript_${name} COMMAND node ${name}.mjs ENVIRONMENT ${environment})
 endforeach()
 
 set_tests_properties(typescript_pack PROPERTIES FIXTURES_SETUP typescript)
 waggle_set_tests("_test$" FIXTURES_REQUIRED typescript)
-set_property(TEST typescript_browser_test typescript_page_end_test
+set_property(TEST typescript_browser_test typescript_page_end_test typescript_typing_test
   APPEND PROPERTY FIXTURES_REQUIRED dashboard)
 set_tests_properties(typescript_runtimes_test PROPERTIES LABELS long)
-waggle_busy_tests("_(browser|package|page_end)_test")
+waggle_busy_tests("_(browser|package|page_end|typing)_test")
