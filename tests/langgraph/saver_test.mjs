@@ -171,6 +171,17 @@ scenario("a held thread refuses every other writer", async ({ open }) => {
   assert.equal(await latest(saver), "mine");
 });
 
+scenario("a hold that a block starts in the background waits for its turn", async ({ open }) => {
+  const saver = open();
+  let background;
+  const first = await saver.hold("t", async ({ token }) => {
+    background = saver.hold("t", (held) => held.token, { wait: "60s" });
+    await assert.rejects(saver.hold("t", assert.fail, { wait: "100ms" }), /inside another/);
+    return token;
+  });
+  assert.ok((await background) > first);
+});
+
 scenario("a paused owner is told, and its late checkpoint is refused", async ({ open, run }) => {
   const saver = open();
   async function work({ signal }) {

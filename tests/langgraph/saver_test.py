@@ -286,6 +286,28 @@ class HoldTest(SaverCase):
             graph(after_the_claim).invoke({"messages": []}, CONFIG, durability="sync")
         self.assertEqual(graph(slow).get_state(CONFIG).values["messages"], [])
 
+    def test_a_hold_in_the_context_of_a_block_waits_unless_it_is_nested(self):
+        async def turn(wait=PATIENCE):
+            async with self.saver.ahold("t", wait=wait) as held:
+                return held.token
+
+        async def reply():
+            async with self.saver.ahold("t", wait=PATIENCE):
+                yield
+
+        async def run():
+            async with self.saver.ahold("t") as held:
+                background = asyncio.create_task(turn())
+                for nested in (turn("24h"), asyncio.create_task(turn(0.1))):
+                    with self.assertRaisesRegex(waggle.Conflict, "inside another"):
+                        await nested
+            self.assertGreater(await background, held.token)
+            async for _ in reply():
+                break
+            await turn()
+
+        asyncio.run(run())
+
     def test_a_held_thread_refuses_every_other_writer(self):
         other = self.opened()
         with self.saver.hold("t"), ThreadPoolExecutor(1) as elsewhere:

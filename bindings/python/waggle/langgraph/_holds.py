@@ -7,6 +7,7 @@ ttl.
 
 import asyncio
 import contextlib
+import inspect
 import json
 import logging
 import os
@@ -17,6 +18,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from types import FrameType
 from typing import Any, TypeAlias
 
 from .._extension import _native
@@ -41,6 +43,14 @@ Scope: TypeAlias = tuple[str, str, str]  # coordinator, swarm and key
 _holds: ContextVar[Mapping[Scope, "HeldThread"]] = ContextVar("waggle_threads", default={})
 
 
+def _callers() -> Iterator[FrameType]:
+    """The application's frames on this thread's stack, innermost first."""
+    frame = inspect.currentframe()
+    while frame := frame and frame.f_back:
+        if frame.f_globals.get("__name__", "").partition(".")[0] not in ("waggle", "contextlib"):
+            yield frame
+
+
 class HeldThread:
     """A claim on a thread. A thread of this process takes, renews and releases it.
 
@@ -55,6 +65,8 @@ class HeldThread:
         self._connection = connection
         self._scope = scope
         self._process = os.getpid()
+        self._frame: FrameType | None = None  # that of the `with` statement
+        self._outer: HeldThread | None = None  # the block in whose context this one waits
         self._waiting: _native.Client | None = None
         self._ended = threading.Event()
         self._granted: Future[None] = Future()
@@ -120,6 +132,7 @@ class HeldThread:
 
     def _end(self) -> None:
         self._ended.set()
+        self._frame = None
         self.config["configurable"].pop(_TOKEN_KEY, None)
         if self._process != os.getpid():  # the claim stays with the parent
             self._released = Future()
@@ -152,8 +165,13 @@ class HeldThread:
             if self._ended.is_set():
                 client.stop()
             return checked(json.loads(client.run(call)))
+        except (Conflict, Timeout) as error:
+            if self._outer and not self._outer._ended.is_set():
+                raise Conflict("this block is inside another that already holds "
+                               f"'{self._scope[2]}', and that one did not end in time") from error
+            raise
         finally:
-            self._waiting = None
+            self._waiting = self._outer = None
 
     def _renew_until_ended(self, pause: float, interval: float) -> None:
         while not self._ended.wait(pause):
@@ -307,11 +325,14 @@ class Holds:
 
     def _request(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
                  ) -> HeldThread:
-        if self.run_of(key).token:
-            raise Conflict(f"this block is inside another that already holds '{key}'")
         if wait is None or ttl is None:
             raise Rejected("wait and ttl take a duration, such as 30 or '24h', and not None")
         held = HeldThread(self._connection, self._scope(key), config)
+        # The context also reaches the tasks that a block starts, and the reader of a generator.
+        outer = self.run_of(key).held
+        if outer and (not wait or outer._frame in _callers()):
+            raise Conflict(f"this block is inside another that already holds '{key}'")
+        held._frame, held._outer = next(_callers(), None), outer
         held._start(ttl, wait)
         self._open.add(held)
         return held
