@@ -218,7 +218,8 @@ std::vector<Operation> history_rows() {
                       {"records", kWrites, "", "Records from an export"},
                       token_parameter()},
        .example = R"({"records":[{"key":"plan","value":"north"}]})",
-       .cli_help = "All lines are validated before the first key is written.",
+       .cli_help = "An invalid line stops the import before any key is written, except for the "
+                   "large\nvalues before it, which are committed as they are read.",
        .call = call_import,
        .touches = touches::records,
        .only_commits = true},
