@@ -407,10 +407,17 @@ bool ClaimClient::would_share_token(const ClaimResult& result) const {
   });
 }
 
+void ClaimClient::on_welcome(const Welcome& welcome) {
+  const Epoch previous = std::exchange(epoch_, welcome.epoch);
+  if (previous == welcome.epoch) return;
+  return_prefetched();
+  report(own_.lose_granted_after(link_.end_of(previous)));
+}
+
 void ClaimClient::on_attached(const Attached& /*attached*/) {
   own_.ask_again(step_.now());
-  // A partial replica gets no record of a claim that ended between its sessions.
-  if (follower_.subscriptions() != nullptr) own_.renew_early(step_.now());
+  // The record of a claim that ended between sessions may be compacted, or outside the replica.
+  own_.renew_early(step_.now());
 }
 
 // In a partial replica, a handover can arrive before the keys that its giver has written.

@@ -54,6 +54,7 @@ class ClaimClient final : public Component {
   [[nodiscard]] Instant next_wake() const override;
   void tick() override;
   void finish() override;
+  void on_welcome(const Welcome& welcome) override;
   void on_attached(const Attached& attached) override;
   void on_ended(const Error& error) override;
   void on_rate_limited(RequestId request, Instant retry_at) override {
@@ -121,6 +122,7 @@ class ClaimClient final : public Component {
   Replies& replies_;
   Outbox& outbox_;
   OwnClaims own_;
+  Epoch epoch_;  // of the newest session
   Calls calls_;  // in the order made
   std::multimap<RequestId, Calls::iterator> started_;
   std::map<std::string, Holder> holders_;  // may also list claims that have ended

@@ -198,6 +198,17 @@ void OwnClaims::renew_early(Instant now) {
     if (own.renew_at != Instant::never()) own.renew_at = now;
 }
 
+std::vector<Delivery> OwnClaims::lose_granted_after(Revision kept) {
+  std::vector<Delivery> told;
+  std::erase_if(held_, [&](const auto& one) {
+    const auto& [pattern, own] = one;
+    if (own.granted_at <= kept) return false;
+    if (!own.leaving) lose(pattern, own, "the coordinator's store no longer has it", told);
+    return true;
+  });
+  return told;
+}
+
 void OwnClaims::lose(const std::string& pattern, const Own& own, std::string why,
                      std::vector<Delivery>& told) {
   keep_place(pattern, own, why);

@@ -77,6 +77,8 @@ class OwnClaims {
   [[nodiscard]] bool is_abandoned(RequestId take) const { return abandoned_.contains(take); }
   // Makes every planned renewal due.
   void renew_early(Instant now);
+  // The coordinator's store has kept the previous epoch only up to that revision.
+  [[nodiscard]] std::vector<Delivery> lose_granted_after(Revision kept);
   [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant arrived,
                                                 Instant now);
   // True, once, if this is the last answer to a take that was withdrawn or has timed out.
@@ -132,6 +134,7 @@ class OwnClaims {
     bool prefetched = false;  // and not renewed since
     bool ahead = false;       // see ClaimCommand
     bool announced = false;   // its caller has renewed it
+    Revision granted_at{};
   };
   [[nodiscard]] const std::map<std::string, Own>& held() const { return held_; }
   // Nothing that the application asked waits for its answer.

@@ -136,7 +136,8 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
                           .lasts_until = (waited ? arrived : sent) + Millis{first},
                           .keeps_place = asking.keeps_place,
                           .deadline = attempt_deadline(result, arrived),
-                          .started = arrived};
+                          .started = arrived,
+                          .granted_at = result.revision};
         prefetched_.erase(pattern);
         prefetched_.add_grants(asking.request, result, sent);
         break;
@@ -302,14 +303,13 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
     return told;
   }
   // How long it has been on its way is not known: the renewal tells.
-  held_[pattern] = {claim->token,
-                    claim->ttl_millis,
-                    record.version,
-                    true,
-                    false,
-                    0,
-                    now,
-                    now + Millis{claim->ttl_millis}};
+  held_[pattern] = {.token = claim->token,
+                    .ttl_millis = claim->ttl_millis,
+                    .since = record.version,
+                    .renews = true,
+                    .renew_at = now,
+                    .lasts_until = now + Millis{claim->ttl_millis},
+                    .granted_at = record.version};
   lost_.erase(pattern);
   reports_.forget(pattern);
   told.emplace_back(ClaimGained{pattern, claim->token, claim->handed_by, checkpoint_of(&record)});

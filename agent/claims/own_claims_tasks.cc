@@ -34,7 +34,8 @@ std::optional<ClaimDone> OwnClaims::take_prefetched(const ClaimCommand& command,
                            .keeps_place = command.keeps_place,
                            .started = now,
                            .prefetched = true,
-                           .ahead = command.ahead};
+                           .ahead = command.ahead,
+                           .granted_at = result.revision};
   return ClaimDone{command.request, ClaimVerb::kTake, std::move(result)};
 }
 
