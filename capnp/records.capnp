@@ -63,6 +63,8 @@ struct Intent {
   leftViewIncarnation @5 :UInt64;
   leftViewSeq @6 :UInt64;
   replaced @7 :UInt64;
+  queuedIncarnation @8 :UInt64;
+  queuedSeq @9 :UInt64;
 }
 
 struct StoreRow {

@@ -91,6 +91,8 @@ void write_intent(wire::Intent::Builder to, const Intent& intent) {
   to.setLeftViewIncarnation(intent.left_view.incarnation.value());
   to.setLeftViewSeq(intent.left_view.seq.value());
   to.setReplaced(intent.replaced);
+  to.setQueuedIncarnation(intent.queued_as.incarnation.value());
+  to.setQueuedSeq(intent.queued_as.seq.value());
 }
 
 Intent read_intent(wire::Intent::Reader from) {
@@ -101,7 +103,9 @@ Intent read_intent(wire::Intent::Reader from) {
           .superseded = from.getSuperseded(),
           .left_view = {Incarnation(from.getLeftViewIncarnation()),
                         codec::read_seq(from.getLeftViewSeq())},
-          .replaced = from.getReplaced()};
+          .replaced = from.getReplaced(),
+          .queued_as = {Incarnation(from.getQueuedIncarnation()),
+                        codec::read_seq(from.getQueuedSeq())}};
 }
 
 // fill(Stored builder) writes its one member.

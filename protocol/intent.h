@@ -24,6 +24,8 @@ struct Intent {
   OwnThrough left_view = {};
   // For a patch: a hash of the parts that it replaces. 0: there was no document.
   std::uint64_t replaced = 0;
+  // The number under which the application knows the write, if it has been given another.
+  OwnThrough queued_as = {};
   friend bool operator==(const Intent&, const Intent&) = default;
 };
 

@@ -453,6 +453,7 @@ void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&
     }
     if (first_unknown > Seq(1) && mutation.context.own_through.size() < limits::kOwnThrough)
       mutation.context.own_through.push_back({fresh, Seq(first_unknown.value() - 1)});
+    pending.intent.queued_as = pending.first_number();
     mutation.incarnation = fresh;
     mutation.seq = line.last;
     pending.sent = false;

@@ -61,6 +61,9 @@ struct Pending {
     const auto found = std::ranges::find(mutation.entries, key, &Entry::key);
     return found == mutation.entries.end() ? nullptr : &*found;
   }
+  [[nodiscard]] OwnThrough first_number() const {
+    return intent.queued_as.seq ? intent.queued_as : OwnThrough{mutation.incarnation, mutation.seq};
+  }
   [[nodiscard]] bool is_patch() const { return remake || !intent.patch.empty(); }
   // True if the application knows the values that it writes.
   [[nodiscard]] bool is_chosen() const { return !derived && !is_patch(); }

@@ -414,6 +414,7 @@ void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
     entry.base = {};
     Intent intent = old->intent;
     intent.condition_replaced = false;
+    intent.queued_as = old->first_number();
     Pending& copy = outbox_.add(std::move(again), old->request, true, step_.rows(), intent);
     copy.remake = old->remake;
     copy.call = old->call;

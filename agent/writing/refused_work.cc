@@ -177,6 +177,11 @@ bool RefusedWork::filter(Delivery& delivery) {
 
 void RefusedWork::keep(KeptRefusal write) {
   write.number = ++last_number_;
+  // Only one number is stored, so it is the one that the application knows.
+  if (const OwnThrough first = std::exchange(write.settled.queued_as, {}); first.seq) {
+    write.settled.incarnation = first.incarnation;
+    write.settled.seq = first.seq;
+  }
   store(0, std::to_string(last_number_));
   store(write.number, encode_refusal(write));
   kept_.add(std::move(write));

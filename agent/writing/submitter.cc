@@ -309,6 +309,7 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   if (pending.request) lost_claims = claims_.own().reported(pending.mutation, outcome);
   WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
                        outcome};
+  settled.queued_as = pending.intent.queued_as;
   rebuilder_.repeat_if_overtaken(pending, outcome);
   hand_back_if_needed(pending, settled);
   if (outcome.code == Code::kCommitted && outcome.changed) {

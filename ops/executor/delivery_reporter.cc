@@ -57,6 +57,9 @@ Json settled_json(const Json& id, const WriteSettled& settled) {
   Json out = event_json("settled", id);
   if (!settled.request) out.set("earlier", true);  // written by an earlier process
   out.set("incarnation", to_hex(settled.incarnation.value())).set("seq", settled.seq.value());
+  if (const auto& [incarnation, seq] = settled.queued_as; seq)
+    out.set("queued_as",
+            Json::object({{"incarnation", to_hex(incarnation.value())}, {"seq", seq.value()}}));
   add_outcome(out, settled.outcome);
   if (settled.outcome.code == Code::kCommitted &&
       (settled.takes_in_unseen || !settled.outcome.key.empty()))

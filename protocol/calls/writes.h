@@ -68,6 +68,7 @@ struct WriteSettled {
   // The key that a sealed `outcome.returned` was written to, where `outcome.key` is a dependency.
   Key returned_key{};
   bool takes_in_unseen = false;  // it was made of a value that the application has not received
+  OwnThrough queued_as{};        // see Intent
 };
 // A refused write that no caller has received. `settled` hands back what it wrote.
 struct KeptRefusal {

@@ -268,6 +268,13 @@ class RegisterValue(TypedDict):
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
 
 
+class WriteNumber(TypedDict):
+    """Identifies a write of an agent."""
+
+    incarnation: str
+    seq: int
+
+
 class PutReply(Reply):
     """The result of a write that may be ephemeral, and then makes no commit."""
 
@@ -285,6 +292,7 @@ class PutReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
     ephemeral: bool
@@ -313,6 +321,9 @@ class PutReply(Reply):
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
 
     @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
+
+    @overload
     def __getitem__(self, name: str) -> Any: ...
 
     def __getitem__(self, name: str) -> Any:
@@ -336,6 +347,7 @@ class WriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
 
@@ -361,6 +373,9 @@ class WriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -767,6 +782,7 @@ class ScheduleWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
 
@@ -792,6 +808,9 @@ class ScheduleWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1066,6 +1085,7 @@ class TaskWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
     id: str
@@ -1094,6 +1114,9 @@ class TaskWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1364,6 +1387,7 @@ class TaskGroupWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
 
@@ -1389,6 +1413,9 @@ class TaskGroupWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1484,6 +1511,7 @@ class SendReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
     message_id: str
@@ -1511,6 +1539,9 @@ class SendReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1592,6 +1623,7 @@ class ProposalWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
     id: str
@@ -1620,6 +1652,9 @@ class ProposalWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1645,6 +1680,7 @@ class VoteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    queued_as: WriteNumber
     merged: bool
     returned_key: str
     id: str
@@ -1673,6 +1709,9 @@ class VoteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -3358,6 +3397,7 @@ class RefusedWrite(TypedDict):
     returned: NotRequired[RegisterValue]
     incarnation: NotRequired[str]
     seq: NotRequired[int]
+    queued_as: NotRequired[WriteNumber]
     merged: NotRequired[bool]
     returned_key: NotRequired[str]
 

@@ -110,6 +110,10 @@ Outcome: The result of a write
   parked? string: Id of the parked conflict, such as C12
   returned? RegisterValue: The value of a refused write, if its writer may have no other copy
 
+WriteNumber: Identifies a write of an agent
+  incarnation string: The incarnation
+  seq integer: Sequence number of the write
+
 WriteReply: The result of a write
   @reply settled patch incr reset reserve release handover reclaim add remove max min once on off
     setfield rmfield insert erase append group node_create node_update node_move node_metadata
@@ -117,6 +121,7 @@ WriteReply: The result of a write
   ...Outcome
   incarnation@agent string: With `seq`, identifies the write across restarts
   seq@agent integer: Sequence number of the write
+  queued_as?@agent WriteNumber: The `incarnation` and `seq` of its `queued` event, if they have changed
   merged?@agent boolean: True if the key now includes a change that the writer has not received
   returned_key?@agent string: The key of a binary or sealed `returned`, if a dependency changed
 

@@ -2757,6 +2757,8 @@ export type PutReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -2795,6 +2797,8 @@ export type WriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -2989,6 +2993,8 @@ export type ScheduleWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -3107,6 +3113,8 @@ export type TaskWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -3277,6 +3285,8 @@ export type TaskGroupWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -3331,6 +3341,8 @@ export type SendReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -3389,6 +3401,8 @@ export type ProposalWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -3429,6 +3443,8 @@ export type VoteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -4321,6 +4337,8 @@ export type SettledEvent = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
@@ -4800,6 +4818,14 @@ export type RegisterValue = {
   group_key?: string;
   /** Why a sealed value could not be opened */
   why?: "no_key" | "forged" | "not_sealed";
+};
+
+/** Identifies a write of an agent */
+export type WriteNumber = {
+  /** The incarnation */
+  incarnation: string;
+  /** Sequence number of the write */
+  seq: number;
 };
 
 /** A past operation on one key */
@@ -5853,6 +5879,8 @@ export type RefusedWrite = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
   /** True if the key now includes a change that the writer has not received (agent only) */
   merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
