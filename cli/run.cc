@@ -37,6 +37,7 @@ AgentRuntimeOptions agent_options(const Config& config) {
   options.coordinator_key = config.coordinator_key;
   options.group_keys = config.group_keys;
   options.explain = true;
+  if (config.timeout_given) options.claim_timeout = Millis{config.timeout_millis};
   return options;
 }
 

@@ -89,6 +89,7 @@ class Store final : public RocksdbStore {
     if (log_) log_->values().expire_fetches(now);
   }
   [[nodiscard]] std::string rolled_back() const override { return rolled_back_; }
+  [[nodiscard]] bool only_relocated() const override { return only_relocated_; }
   [[nodiscard]] const StoreOrigin& origin() const override { return origin_; }
   [[nodiscard]] bool read_only() const override { return database_->read_only(); }
   [[nodiscard]] Status compact() override { return database_->compact(); }
@@ -131,6 +132,7 @@ class Store final : public RocksdbStore {
 
   std::optional<std::uint64_t> disk_reserve_;
   std::string rolled_back_;
+  bool only_relocated_ = false;
   std::string failure_;  // of a commit: nothing is committed any more
   // The same for the marker's thread: RocksDB aborts when a log is synced after a failed write or
   // sync. The next commit then fails too.
@@ -252,7 +254,8 @@ Status Store::recover_heads() {
   if (rolled_back_.empty() && has_unsynced_mark(options_.path))
     rolled_back_ = options_.path +
                    ": was not closed, so the last commits under durability \"written\" may be lost";
-  if (rolled_back_.empty() && (origin.remounted || origin.copied))
+  only_relocated_ = rolled_back_.empty() && (origin.remounted || origin.copied);
+  if (only_relocated_)
     rolled_back_ =
         options_.path +
         (origin.remounted ? ": was mounted again, as after any reboot" : ": may be a copy") +

@@ -64,6 +64,8 @@ class RocksdbStore : public CommitStore {
   // epoch and SwarmRows with the old one in their lineage. Until then each opening needs
   // accept_rollback again. A crash without `sync` needs none, nor does a possible copy.
   [[nodiscard]] virtual std::string rolled_back() const = 0;
+  // True if the only reason is that the store was copied or mounted again. Nothing shows a loss.
+  [[nodiscard]] virtual bool only_relocated() const = 0;
   // With `checks_origin`. It has no first epoch while the stamp awaits the first commit.
   [[nodiscard]] virtual const StoreOrigin& origin() const = 0;
   // True when the disk was too full to open the store for writing: load() and receipts() work,

@@ -305,7 +305,8 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   if (auto* read = get_if<ReadCommand>(&command); read && read->awaits_transfers && !read->at_least)
     read->timeout_millis = std::max(read->timeout_millis, timeout_millis_);
   if (auto* claim = get_if<ClaimCommand>(&command))
-    claim->timeout = std::max(claim->timeout, Millis{timeout_millis_});
+    claim->timeout =
+        options_.claim_timeout.value_or(std::max(claim->timeout, Millis{timeout_millis_}));
   const AnswerTime time = answer_time(command);
   entry.deadline = Clock::now() + std::chrono::milliseconds((time.wait + time.grace).count);
   const bool is_write = is_durable_write(command) || holds_alternative<EphemeralCommand>(command);

@@ -146,6 +146,14 @@ struct AgentRuntime::Parts {
     transport = std::move(opened);
   }
 
+  void note_stopped(const Error& error) {
+    {
+      const std::lock_guard lock(mutex);
+      stopped = error;
+    }
+    take(LinkChanged{Link::kEnded, error.code, error.text, core->replica().cursor(), {}});
+  }
+
   void take(const Delivery& delivery) {
     if (const auto* request = get_if<StateRequested>(&delivery); request && responder)
       return responder->ask(*request);
@@ -351,14 +359,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   std::unique_ptr<AgentRuntime> runtime(new AgentRuntime(std::move(parts)));
   if (before_start) before_start(*runtime, borrowed->core->outbox().awaited_outcomes());
   call_and_wait(shared.loop, [&shared, borrowed] {
-    shared.on_stopped[borrowed->host.get()] = [borrowed](const Error& error) {
-      {
-        const std::lock_guard lock(borrowed->mutex);
-        borrowed->stopped = error;
-      }
-      borrowed->take(LinkChanged{
-          Link::kEnded, error.code, error.text, borrowed->core->replica().cursor(), {}});
-    };
+    shared.on_stopped[borrowed->host.get()] = std::bind_front(&Parts::note_stopped, borrowed);
     shared.loop.add(*borrowed->host, borrowed->sources);
   });
   return runtime;
@@ -418,6 +419,19 @@ Result<ContentType> AgentRuntime::read_value(const Key& key, Revision version, c
 void AgentRuntime::stop_responding(HandlerPool::Clock::time_point deadline) {
   if (parts_->responder && !std::exchange(parts_->stopped_responding, true))
     parts_->responder->stop(deadline);
+}
+
+void AgentRuntime::stop(const Error& why) {
+  parts_->values->stop();
+  Loop& loop = parts_->loop->parts().loop;
+  const auto ended = std::make_shared<std::promise<void>>();
+  call(loop, [&] {
+    loop.remove_when_done(*parts_->host, [this, &why, ended] {
+      parts_->note_stopped(why);
+      ended->set_value();
+    });
+  });
+  ended->get_future().wait();
 }
 
 bool AgentRuntime::keeps_writes() const {

@@ -48,7 +48,8 @@ struct AgentRuntimeOptions {
   // Files of group keys (runtime/io/keys/group_keys.h): what they are for is sealed before it gets
   // here, and opened on its way out.
   std::vector<std::string> group_keys;
-  bool sign = true;      // with a key: registers that it writes
+  bool sign = true;                     // with a key: registers that it writes
+  std::optional<Millis> claim_timeout;  // see ClaimCommand::timeout
   bool explain = false;  // say why a connection does not come about; with keys always
   SwarmId swarm;
   AgentId agent;
@@ -108,6 +109,9 @@ class AgentRuntime {
   // Starts no further call of the state-request handler, and waits for the running ones until
   // `deadline`. Unless it was called before, the destructor does it with kHandlerGrace.
   void stop_responding(HandlerPool::Clock::time_point deadline);
+  // Ends the agent as a failure of its store would, once all earlier commands are stored. It must
+  // not be called on the loop's thread.
+  void stop(const Error& why);
   // True if the next start will find the outbox: there is a data directory, and it has not been
   // moved, deleted or replaced. Thread-safe.
   [[nodiscard]] bool keeps_writes() const;

@@ -11,6 +11,7 @@
 #include "agent/writing/outbox.h"
 #include "memory/rocksdb_store.h"
 #include "protocol/detached.h"
+#include "runtime/io/blocked_signals.h"
 #include "runtime/io/random.h"
 #include "runtime/request_client.h"
 #include "runtime/temporary_failure.h"
@@ -247,8 +248,10 @@ void AgentValues::stop() {
 
 // Or wakes it.
 void AgentValues::start_thread() {
-  if (!stopped_ && !thread_.joinable())
+  if (!stopped_ && !thread_.joinable()) {
+    const BlockedSignals blocked;
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+  }
   changed_.notify_one();
 }
 

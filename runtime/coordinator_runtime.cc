@@ -274,6 +274,8 @@ Status CoordinatorRuntime::Parts::start() {
       core.new_epoch = true;
       told = fmt::format("{}starting a new epoch: {}",
                          options.accept_rollback ? "rollback accepted, " : "", lost);
+      if (service.on_disk->only_relocated() && !options.accept_rollback)
+        alarms.clear(std::exchange(told, {}));
     }
     read_only =
         service.on_disk->read_only() || !store_members(unstored, recovered, *service.on_disk);
@@ -585,6 +587,12 @@ Status CoordinatorRuntime::run() {
 void CoordinatorRuntime::stop() {
   if (parts_->gate) parts_->gate->close();
   parts_->loop.stop();
+}
+
+void CoordinatorRuntime::close_store() {
+  if (parts_->service.host) parts_->loop.remove(*parts_->service.host);
+  parts_->snapshots.reset();
+  const Parts::Service closing = std::exchange(parts_->service, {});
 }
 
 Status CoordinatorRuntime::reload() {

@@ -58,7 +58,7 @@ struct CoordinatorRuntimeOptions {
   int io_threads = 1;                      // 0: by the number of cores
   // Called on the loop's thread with what a person should know; must not block.
   std::function<void(const std::string&)> on_alarm;
-  std::function<void(const std::string&)> on_alarm_over;  // likewise, when writes are taken again
+  std::function<void(const std::string&)> on_alarm_over;  // likewise, and for routine notices
   // Called with who was not let in, and what was administered; on any thread, must not block.
   std::function<void(const AccessNote&)> on_access;
   // The ids of the valid HTTP tokens, asked at each start of a core. Empty without tokens.
@@ -99,6 +99,8 @@ class CoordinatorRuntime final : public Server {
   // What people should know about how it was opened (rollback accepted, disk full), the last time
   // where it started again by itself; may be empty. Thread-safe.
   [[nodiscard]] std::string notice() const;
+  // The destructor also does this. REQUIRES: run() has returned.
+  void close_store();
 
   // Why it ended, when not by stop().
   [[nodiscard]] Status run() override;

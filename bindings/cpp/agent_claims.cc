@@ -44,6 +44,7 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
       !named)
     return failure_of(named);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
+  command.timeout = claim_timeout;
   const auto done = ask_for<ClaimDone>(std::move(command), what, stop);
   if (!done) return std::unexpected(done.error());
   Expected<HeldClaim> held = to_result(done->result);
@@ -97,7 +98,7 @@ Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   const std::string name = set_claimed_name(named, pattern) ? named.pattern : std::string(pattern);
   command.keys = {claim_key(name)};
   if (is_path_claim(name)) command.keys.push_back(claim_key(other_spelling(name)));
-  const auto done = parts_->ask_for<ReadDone>(std::move(command), Parts::kOwnTime, "claim_state()");
+  const auto done = parts_->ask_for<ReadDone>(std::move(command), kOwnTime, "claim_state()");
   if (!done) return std::unexpected(done.error());
   ClaimState state;
   std::optional<Claim> claim;

@@ -1,5 +1,6 @@
 // Destroys a SwarmAgent: delivers what it can, gives back claims, and reports the rest.
 
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,21 +13,28 @@ namespace waggle {
 
 // NOLINTNEXTLINE(bugprone-exception-escape): the variants that it visits are never valueless
 SwarmAgent::~SwarmAgent() {
-  AgentDesk& desk = *parts_->desk;
+  if (!parts_->exit_hook.release()) {
+    std::ignore = parts_.release();
+    return;
+  }
   // A handler may use the agent and whatever it has captured until it returns.
   const AgentDesk::Deadline never = deadline_after(std::chrono::milliseconds::max());
-  desk.release_held_calls();
+  parts_->desk->release_held_calls();
   if (parts_->answers) parts_->answers->calls().stop();
   parts_->runtime->stop_responding(never);
   if (parts_->answers)
     parts_->answers->calls().wait_until_idle(never - std::chrono::steady_clock::now());
-  for (const ClaimCommand& unstarted : desk.claims().take_prefetched()) desk.release(unstarted);
-  desk.drain(deadline_after(parts_->drain_timeout));
-  desk.warnings().flush();
+  parts_->close(deadline_after(parts_->drain_timeout));
+}
+
+void SwarmAgent::Parts::close(AgentDesk::Deadline deadline) {
+  for (const ClaimCommand& unstarted : desk->claims().take_prefetched()) desk->release(unstarted);
+  desk->drain(deadline);
+  desk->warnings().flush();
   // Once this request is answered, all earlier writes and kept refusals are stored.
   if (!InCallback::here())
-    static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
-  desk.run_as_callback([&] { desk.close(); });
+    static_cast<void>(ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
+  desk->run_as_callback([&] { desk->close(); });
 }
 
 // REQUIRES: the mutex is held.

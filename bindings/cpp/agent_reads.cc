@@ -14,7 +14,10 @@ namespace waggle {
 
 Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least,
                                     std::chrono::milliseconds timeout) {
-  return get_for_field(key, {}, at_least, timeout);
+  return transformed(get_for_field(key, {}, at_least, timeout), [&](StateItem&& item) {
+    return parts_->unloaded.load(
+        {}, std::move(item), [&](std::ostream& out) { return get_stream(key, out, 0, timeout); });
+  });
 }
 
 // Returns the whole value, but only the field counts as received.
@@ -39,7 +42,7 @@ Expected<StateItem> SwarmAgent::get_stream(std::string_view key, std::ostream& o
                                            std::uint64_t at_least,
                                            std::chrono::milliseconds timeout) {
   for (ReadAttempts attempts;;) {
-    Expected<StateItem> item = get(key, at_least, timeout);
+    Expected<StateItem> item = get_for_field(key, {}, at_least, timeout);
     if (!item) return item;
     const Revision version(item->version);
     Result<StateItem> copied =
@@ -48,7 +51,10 @@ Expected<StateItem> SwarmAgent::get_stream(std::string_view key, std::ostream& o
                      return parts_->runtime->read_value(
                          Key(key), version, stub, attempts.watch(sink), bounded(timeout).count());
                    });
-    if (copied) return *std::move(copied);
+    if (copied) {
+      parts_->unloaded.forget({}, copied->key);
+      return *std::move(copied);
+    }
     if (!attempts.may_repeat(copied.error()) || !catch_up(timeout)) return failure_of(copied);
   }
 }

@@ -13,6 +13,7 @@
 #include "protocol/calls/link.h"
 #include "protocol/decision_keys.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/io/blocked_signals.h"
 
 namespace waggle {
 namespace {
@@ -141,6 +142,7 @@ void AgentWarnings::queue_due(Clock::time_point now) {
 void AgentWarnings::start_timer() {
   if (std::exchange(timer_runs_, true)) return;
   try {
+    const BlockedSignals blocked;
     timer_ = std::jthread([this](const std::stop_token& stop) { run_timer(stop); });
   } catch (const std::system_error&) {
     timer_runs_ = false;  // the next warning tries again, and closing reports the rest

@@ -31,7 +31,9 @@ Result<std::vector<Entry>> entries_made(
 
 }  // namespace
 
-Result<WriteCommand> SwarmAgent::Parts::prepare_write(const WriteGroup& group) const {
+Result<WriteCommand> SwarmAgent::Parts::prepare_write(const WriteGroup& group) {
+  if (Status safe = unloaded.admit({}, group); !safe)
+    return std::unexpected(std::move(safe.error()));
   std::shared_ptr<WriteStart> start;
   Result<std::vector<Entry>> entries = entries_of(group, [&](const Key& key, ValueSource source) {
     if (!start) desk->announce(start = start_write(group.parts().entries));

@@ -15,7 +15,9 @@ struct ScopedClaim::Parts {
   HeldClaim claim;
   std::stop_token ended;
   std::chrono::milliseconds drain_timeout;
+  Millis claim_timeout;
   int exceptions = std::uncaught_exceptions();
+  ForkCheck fork{};
 };
 
 Expected<ScopedClaim> SwarmAgent::hold(std::string_view pattern, const ClaimOptions& options) {
@@ -25,7 +27,8 @@ Expected<ScopedClaim> SwarmAgent::hold(std::string_view pattern, const ClaimOpti
     std::stop_token ended = parts_->desk->claims().add_guard(held.pattern, FenceToken(held.token));
     ScopedClaim guard;
     guard.parts_ = std::make_unique<ScopedClaim::Parts>(
-        ScopedClaim::Parts{parts_->desk, std::move(held), std::move(ended), parts_->drain_timeout});
+        ScopedClaim::Parts{parts_->desk, std::move(held), std::move(ended), parts_->drain_timeout,
+                           parts_->claim_timeout});
     return guard;
   });
 }
@@ -39,6 +42,7 @@ ScopedClaim& ScopedClaim::operator=(ScopedClaim&& other) noexcept {
 
 // NOLINTNEXTLINE(bugprone-exception-escape): the variants that it visits are never valueless
 ScopedClaim::~ScopedClaim() {
+  if (parts_ && parts_->fork.inherited()) return;
   const std::shared_ptr<AgentDesk> desk = parts_ ? parts_->desk.lock() : nullptr;
   if (!desk || !desk->claims().remove_guard(claim().pattern, parts_->ended)) return;
   ClaimCommand command = release_command(claim().pattern, FenceToken(token()));
@@ -73,14 +77,16 @@ Expected<void> ScopedClaim::release(std::optional<std::string> checkpoint) {
   }
   const ClaimCommand fallback = release_command(claim().pattern, FenceToken(token()));
   const bool last = desk->claims().remove_guard(claim().pattern, parts_->ended);
+  ClaimCommand command = fallback;
+  command.timeout = parts_->claim_timeout;
   parts_.reset();
   if (!last && !checkpoint) return {};
-  ClaimCommand command = fallback;
   command.keeps_checkpoint = false;
   if (!last) command.verb = ClaimVerb::kRenew;
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
+  const std::chrono::milliseconds time = longest_answer_time(command);
   const Expected<Delivery> answer =
-      desk->ask(std::move(command), deadline_after(std::chrono::seconds(30)), "release()");
+      desk->ask(std::move(command), deadline_after(time), "release()");
   Expected<void> released =
       answer ? without_value(to_result(get_as<ClaimDone>(*answer).result)) : without_value(answer);
   // If only the checkpoint was refused, the agent would otherwise renew the claim for ever.

@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "base/text.h"
 #include "bindings/cpp/swarm_agent_parts.h"
+#include "memory/forks.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/subscriptions.h"
 
@@ -39,6 +40,7 @@ struct ScopedWatch::Parts {
   std::condition_variable returned;
   std::shared_ptr<WatchCallback> callback WAGGLE_GUARDED_BY(mutex);  // null once it is cancelled
   std::optional<std::thread::id> running_on WAGGLE_GUARDED_BY(mutex);
+  ForkCheck fork;
 };
 
 Expected<ScopedWatch> SwarmAgent::watch(std::string_view pattern, WatchCallback on_change) {
@@ -67,7 +69,7 @@ ScopedWatch& ScopedWatch::operator=(ScopedWatch&& other) noexcept {
 
 void ScopedWatch::cancel() {
   const std::shared_ptr<Parts> parts = std::move(parts_);
-  if (!parts) return;
+  if (!parts || parts->fork.inherited()) return;
   std::shared_ptr<WatchCallback> callback;  // its captures are destroyed without the lock
   MutexLock lock(parts->mutex);
   callback.swap(parts->callback);

@@ -28,6 +28,7 @@
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "runtime/coordinator_runtime.h"
+#include "runtime/io/blocked_signals.h"
 #include "runtime/patch_key.h"
 #include "runtime/request_client.h"
 
@@ -240,6 +241,8 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
     const SynchronizerConfig& config) {
   Result<CoordinatorRuntimeOptions> options = to_options(config);
   if (!options) return failure_of(options);
+  if (const Status usable = check_can_open_store(config.data); !usable) return failure_of(usable);
+  const BlockedSignals blocked;
   Result<std::unique_ptr<CoordinatorRuntime>> runtime = CoordinatorRuntime::open(*options);
   if (!runtime) return failure_of(runtime);
   auto parts = std::make_unique<Parts>();
@@ -259,11 +262,18 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
     parts->stopped = true;
     parts->beacon.reset();
   });
+  if (!config.data.empty())
+    parts->exit_hook.set(/*has_store=*/true, {}, [&open = *parts](auto /*deadline*/) {
+      open.stop();
+      open.runtime->close_store();
+    });
   return std::unique_ptr<StateSynchronizer>(new StateSynchronizer(std::move(parts)));
 }
 
 StateSynchronizer::StateSynchronizer(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
-StateSynchronizer::~StateSynchronizer() = default;
+StateSynchronizer::~StateSynchronizer() {
+  if (!parts_->exit_hook.release()) std::ignore = parts_.release();
+}
 
 Expected<void> StateSynchronizer::Parts::check_thread(std::string_view call) const {
   if (running_on != std::this_thread::get_id()) return {};
@@ -273,11 +283,7 @@ Expected<void> StateSynchronizer::Parts::check_thread(std::string_view call) con
 
 Expected<void> StateSynchronizer::stop() {
   if (Expected<void> may = parts_->check_thread("stop()"); !may) return may;
-  parts_->runtime->stop();
-  {
-    const std::lock_guard joining(parts_->joining);
-    if (parts_->thread.joinable()) parts_->thread.join();
-  }
+  parts_->stop();
   const std::lock_guard lock(parts_->mutex);
   parts_->swarms.clear();
   if (!parts_->ended) return failure_of(parts_->ended);
@@ -385,8 +391,16 @@ Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
 
 Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const std::string& key,
                                                  std::uint64_t at_least) {
+  return transformed(parts_->find(swarm, key, at_least), [&](StateItem&& item) {
+    return parts_->unloaded.load(swarm, std::move(item),
+                                 [&](std::ostream& out) { return get_stream(swarm, key, out); });
+  });
+}
+
+Expected<StateItem> StateSynchronizer::Parts::find(const std::string& swarm, const std::string& key,
+                                                   std::uint64_t at_least) {
   const Expected<QueryResult> result =
-      parts_->query(swarm, "get_state()", GetQuery{{Key(key)}, Revision(at_least)});
+      query(swarm, "get_state()", GetQuery{{Key(key)}, Revision(at_least)});
   if (!result) return std::unexpected(result.error());
   if (result->changes.empty())
     return failure(StatusCode::kInternal, "the reply does not contain the requested key");
@@ -396,7 +410,7 @@ Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const
 Expected<StateItem> StateSynchronizer::get_stream(const std::string& swarm, const std::string& key,
                                                   std::ostream& out) {
   for (ReadAttempts attempts;;) {
-    Expected<StateItem> item = get_state(swarm, key);
+    Expected<StateItem> item = parts_->find(swarm, key);
     if (!item) return item;
     item = parts_->with_client<StateItem>(swarm, "get_stream()", [&](RequestClient& client) {
       return copy_value(*std::move(item), out, /*has_group_keys=*/false,
@@ -405,6 +419,7 @@ Expected<StateItem> StateSynchronizer::get_stream(const std::string& swarm, cons
                                                    kAnswerMillis);
                         });
     });
+    if (item) parts_->unloaded.forget(swarm, key);
     if (item || !attempts.may_repeat({static_cast<Code>(item.error().code), {}})) return item;
   }
 }
@@ -436,7 +451,7 @@ Expected<StateVersion> StateSynchronizer::get_state_version(const std::string& s
 
 Expected<std::uint64_t> StateSynchronizer::get_state_version(const std::string& swarm,
                                                              const std::string& key) {
-  return transformed(get_state(swarm, key),
+  return transformed(parts_->find(swarm, key),
                      [](const StateItem& item) { return item.exists ? item.version : 0; });
 }
 
@@ -461,6 +476,8 @@ Expected<WriteResult> StateSynchronizer::write(const std::string& swarm, const W
       return client.store_value(key, std::move(source), kAnswerMillis);
     });
     if (!entries) return std::unexpected(std::move(entries.error()));
+    if (Status safe = parts_->unloaded.admit(swarm, group); !safe)
+      return std::unexpected(std::move(safe.error()));
     if (const auto entry = std::ranges::find_if(*entries, speaks_of_what_stands);
         entry != entries->end()) {
       const auto newest = client.query(GetQuery{{entry->key}, {}}, kAnswerMillis);
@@ -548,7 +565,7 @@ std::unique_ptr<MemoryProvider> StateSynchronizer::memory(const std::string& swa
   };
   NamespaceStore::SynchronizedState window;
   window.retrieve = [this, swarm, blame](const std::string& key) -> std::optional<std::string> {
-    const Expected<StateItem> item = get_state(swarm, key);
+    const Expected<StateItem> item = parts_->find(swarm, key);
     if (!item) blame(item.error());
     if (!item || !item->exists) return std::nullopt;
     if (item->content == ContentKind::kSealed) {

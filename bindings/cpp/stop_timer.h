@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "runtime/io/blocked_signals.h"
 
 namespace waggle {
 
@@ -31,6 +32,7 @@ class StopTimer {
  private:
   void start(std::chrono::milliseconds delay) {
     if (delay.count() == 0) return call_();
+    const BlockedSignals blocked;
     thread_ = std::jthread([this, delay](const std::stop_token& destroyed) {
       if (sleep_unless_stopped(delay, destroyed)) call_();
     });

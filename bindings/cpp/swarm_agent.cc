@@ -1,6 +1,7 @@
 // Opens a SwarmAgent, ends its session, and reports the state of its link.
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -15,6 +16,7 @@
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "protocol/decision_keys.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/io/blocked_signals.h"
 
 namespace waggle {
 namespace {
@@ -32,10 +34,18 @@ std::string_view name_of(LinkState state) {
 // ---- host --------------------------------------------------------------------------------------
 
 struct SwarmHost::Parts {
+  ForkCheck fork;
   std::shared_ptr<AgentLoop> loop = std::make_shared<AgentLoop>();
 };
-SwarmHost::SwarmHost() : parts_(std::make_unique<Parts>()) {}
-SwarmHost::~SwarmHost() = default;
+
+SwarmHost::SwarmHost() {
+  const BlockedSignals blocked;
+  parts_ = std::make_unique<Parts>();
+}
+
+SwarmHost::~SwarmHost() {
+  if (parts_->fork.inherited()) std::ignore = parts_.release();
+}
 
 // ---- opening and closing -----------------------------------------------------------------------
 
@@ -82,6 +92,8 @@ class Leaders {
 Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config,
                                                        AgentEvents events) {
   if (Expected<void> may = may_block("open()"); !may) return std::unexpected(may.error());
+  if (const Status usable = check_can_open_store(config.data); !usable) return failure_of(usable);
+  const BlockedSignals blocked;
   AgentRuntimeOptions options;
   options.coordinator = config.coordinator;
   options.key = config.key;
@@ -110,6 +122,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
                    .acts_for = options.agent};
   parts->partial = options.partial.has_value();
   parts->drain_timeout = config.drain_timeout;
+  parts->claim_timeout = Millis{bounded(config.claim_timeout).count()};
   parts->batches = config.interval.has_value();
   parts->has_group_keys = !config.group_keys.empty();
   if (config.interval) options.interval = to_interval_options(*config.interval);
@@ -141,6 +154,14 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
       [&](AgentRuntime& opened, std::size_t writes) { parts->desk->connect(opened, writes); });
   if (!runtime) return failure_of(runtime);
   parts->runtime = std::move(*runtime);
+  const bool stored = !config.data.empty();
+  parts->exit_hook.set(stored, config.drain_timeout, [&open = *parts, stored](auto deadline) {
+    open.desk->release_held_calls();
+    // Without a store it only needs an embedded coordinator for longer, and stays usable.
+    if (!stored) return open.desk->drain(deadline);
+    open.close(deadline);
+    open.runtime->stop({Code::kUnavailable, "the process is exiting"});
+  });
   std::unique_ptr<SwarmAgent> agent(new SwarmAgent(std::move(parts)));
   if (leaders)
     agent->parts_->show_standing(

@@ -14,6 +14,8 @@
 #include "agent/answer_time.h"
 #include "bindings/cpp/agent_desk.h"
 #include "bindings/cpp/convert.h"
+#include "bindings/cpp/exit_hook.h"
+#include "bindings/cpp/large_values.h"
 #include "ops/client_executor.h"
 #include "protocol/calls/link.h"
 #include "runtime/agent_runtime.h"
@@ -29,11 +31,20 @@ struct WriteCommand;
   return std::chrono::steady_clock::now() + bounded(time);
 }
 
+// The timeout for an answer that needs no network, on a busy machine.
+inline constexpr std::chrono::milliseconds kOwnTime = std::chrono::seconds(30);
+
+[[nodiscard]] inline std::chrono::milliseconds longest_answer_time(const Command& command) {
+  const AnswerTime time = answer_time(command);
+  return bounded(std::chrono::milliseconds(time.wait.count)) +
+         std::max(std::chrono::milliseconds(time.grace.count), kOwnTime);
+}
+
 struct SwarmAgent::Parts {
-  // The timeout for an answer that needs no network, on a busy machine.
-  static constexpr std::chrono::milliseconds kOwnTime = std::chrono::seconds(30);
   static constexpr std::chrono::milliseconds kUploadSilence = std::chrono::seconds(10);
 
+  ExitHook exit_hook;
+  UnloadedValues unloaded;
   std::shared_ptr<AgentDesk> desk;
   std::string id;
   cli::ClientOptions direct;  // for what only the coordinator knows
@@ -41,6 +52,7 @@ struct SwarmAgent::Parts {
   bool has_group_keys = false;
   bool partial = false;
   std::chrono::milliseconds drain_timeout{0};
+  Millis claim_timeout;
   std::shared_ptr<ProposalAnswers> answers;  // null without a proposal handler
   std::unique_ptr<AgentRuntime> runtime;     // destroyed first, since it runs the callbacks
 
@@ -48,8 +60,10 @@ struct SwarmAgent::Parts {
   void send_waiting_writes() const {
     if (batches) (void)runtime->post(CatchUpCommand{});
   }
+  // Delivers what it can until the deadline, and reports the rest.
+  void close(AgentDesk::Deadline deadline);
   // Blocks to store the group's streams and large values.
-  [[nodiscard]] Result<WriteCommand> prepare_write(const WriteGroup& group) const;
+  [[nodiscard]] Result<WriteCommand> prepare_write(const WriteGroup& group);
   // A stop ends the wait like the timeout.
   [[nodiscard]] Expected<WriteResult> commit(const WriteGroup& group,
                                              std::chrono::milliseconds timeout,
@@ -63,11 +77,8 @@ struct SwarmAgent::Parts {
   // Waits for as long as the agent may take.
   [[nodiscard]] Expected<Delivery> ask(Command command, std::string_view what,
                                        const std::stop_token& stop = {}) {
-    const AnswerTime time = answer_time(command);
-    const std::chrono::milliseconds grace =
-        std::max(std::chrono::milliseconds(time.grace.count), kOwnTime);
-    return ask(std::move(command), bounded(std::chrono::milliseconds(time.wait.count)) + grace,
-               what, stop);
+    const std::chrono::milliseconds time = longest_answer_time(command);
+    return ask(std::move(command), time, what, stop);
   }
   // The same for a command that is answered with a `Done`.
   template <typename Done>

@@ -17,6 +17,8 @@
 #include <waggle/state_synchronizer.h>
 
 #include "bindings/cpp/convert.h"
+#include "bindings/cpp/exit_hook.h"
+#include "bindings/cpp/large_values.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/request_client.h"
@@ -27,6 +29,8 @@ namespace waggle {
 inline constexpr std::int64_t kAnswerMillis = 30'000;
 
 struct StateSynchronizer::Parts {
+  ExitHook exit_hook;
+  UnloadedValues unloaded;
   std::unique_ptr<CoordinatorRuntime> runtime;
   std::thread thread;
   std::atomic<std::thread::id> running_on;  // `thread`, while it runs the coordinator
@@ -44,10 +48,13 @@ struct StateSynchronizer::Parts {
   std::mutex joining;  // held by who waits for the thread to end
 
   ~Parts() {
-    if (thread.joinable()) {
-      runtime->stop();
-      thread.join();
-    }
+    if (thread.joinable()) stop();
+  }
+  // Returns once the coordinator's thread has ended.
+  void stop() {
+    runtime->stop();
+    const std::lock_guard lock(joining);
+    if (thread.joinable()) thread.join();
   }
 
   static constexpr std::size_t kIdleClients = 8;  // kept for each swarm
@@ -58,6 +65,9 @@ struct StateSynchronizer::Parts {
                                         const std::function<Result<T>(RequestClient&)>& use);
   [[nodiscard]] Expected<QueryResult> query(const std::string& swarm, std::string_view what,
                                             const Ask& ask);
+  // Returns only the stub of a large value.
+  [[nodiscard]] Expected<StateItem> find(const std::string& swarm, const std::string& key,
+                                         std::uint64_t at_least = 0);
   [[nodiscard]] Expected<WriteResult> write(
       const std::string& swarm, std::string_view what,
       const std::function<Result<Outcome>(RequestClient&)>& send);

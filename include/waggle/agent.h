@@ -104,6 +104,8 @@ struct AgentConfig {
   bool accept_new_store = false;
   // How long the destructors of the agent and of a ScopedClaim wait for the coordinator's answers.
   std::chrono::milliseconds drain_timeout = std::chrono::seconds(2);
+  // How long a call on a claim waits for the coordinator's answer, beyond its own `wait`.
+  std::chrono::milliseconds claim_timeout = std::chrono::seconds(10);
 };
 
 enum class ChangeOrigin : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -367,17 +369,20 @@ class SwarmAgent {
   // ---- reading: from the copy, this agent's own writes on top. With `at_least` it waits until the
   // copy holds that revision, which the WriteResult of any agent names (read your writes). Before
   // the first state arrives, it waits unless this agent wrote the key. Failures: kTimeout.
+  // For a value of more than 1 MiB, the item has a `stub`, and get() downloads its `bytes`. If it
+  // has more than 64 MiB or cannot be downloaded, `bytes` stays empty. Until the key has been read
+  // whole or replaced, a put of up to 1 MiB to it then fails with kRejected.
   [[nodiscard]] Expected<StateItem> get(
       std::string_view key, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
-  // Writes a register's value to `out`, and returns its item without `bytes`. This is how to read a
-  // value of more than 1 MiB, for which get() returns a stub. The timeout limits each silence.
+  // Writes a register's value to `out`, and returns its item without `bytes`. The value can have
+  // any size. The timeout limits each silence.
   // Failures: kNotFound for an absent key; kUnavailable offline. `out` may then hold a part.
   [[nodiscard]] Expected<StateItem> get_stream(
       std::string_view key, std::ostream& out, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
   // Sorted by key. In the pattern `*` stands for any text, `?` for one byte. Of a list only the sum
-  // of `pending` is known.
+  // of `pending` is known. A value of more than 1 MiB has only its `stub`.
   [[nodiscard]] Expected<ItemList> list(
       std::string_view pattern = "*", std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
@@ -416,7 +421,7 @@ class SwarmAgent {
   // that changes. Failures: kConflict when others hold it or wait,
   // kTimeout when they still do at the end of `wait`, kRejected for a pattern that matches all.
   // "~path/src/parser" claims files of a repository; see docs/features/files.md.
-  // Where no coordinator answers, each of these calls ends 10 s after its `wait` with kTimeout.
+  // Where no coordinator answers, each call fails with kTimeout after AgentConfig::claim_timeout.
   [[nodiscard]] Expected<HeldClaim> claim(std::string_view pattern, ClaimOptions options = {});
   // Like claim(), but the result releases the claim when it is destroyed. It rejects tasks.
   [[nodiscard]] Expected<ScopedClaim> hold(std::string_view pattern,

@@ -218,7 +218,7 @@ class StateSynchronizer {
   // What changed since a version of this swarm; from version {} the whole state.
   [[nodiscard]] Expected<DeltaResult> delta_sync(const std::string& swarm,
                                                  const StateVersion& since);
-  // Failures: kStale when `at_least` is above the head.
+  // Failures: kStale when `at_least` is above the head. For large values, see SwarmAgent::get().
   [[nodiscard]] Expected<StateItem> get_state(const std::string& swarm, const std::string& key,
                                               std::uint64_t at_least = 0);
   // As SwarmAgent::get_stream(). To write a stream, use WriteGroup::put_stream().

@@ -94,10 +94,11 @@ enum class ContentKind : std::uint8_t {
   kJson = 2,
   kBytes = 3,
   kSealed = 4,    // encrypted by its writer, and not opened here
-  kDetached = 5,  // only a ValueStub is here, and no bytes
+  kDetached = 5,  // see ValueStub
 };
 
-// Stands for a detached value in a change, and for a value of more than 1 MiB everywhere.
+// Stands for a detached value in a change, and for a value of more than 1 MiB everywhere. An item
+// with a stub has no bytes, unless get() or get_state() has downloaded them.
 struct ValueStub {
   ContentKind content = ContentKind::kBytes;  // of the value itself
   std::uint64_t size = 0;                     // in bytes; of a sealed value, as it is stored
@@ -135,7 +136,7 @@ struct StateItem {
   bool exists = false;  // false: absent, or in a change: deleted
   ItemType type = ItemType::kRegister;
   ContentKind content = ContentKind::kText;  // of a register
-  std::string bytes;  // of a register, opaque to Waggle, or of a text: at most 1 MiB
+  std::string bytes;  // of a register, opaque to Waggle, or of a text; see also `stub`
   // Of content kSealed, which has no bytes for this reader: "sealed, key 035bd1d280d84b95", or why
   // the value can't be trusted.
   std::string sealed;

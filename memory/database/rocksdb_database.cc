@@ -27,6 +27,7 @@
 #include "memory/database/system_cause.h"
 #include "memory/encryption/file_cipher.h"
 #include "memory/encryption/rocksdb_encryption.h"
+#include "memory/forks.h"
 #include "memory/rocksdb_store.h"
 #include "memory/rows/store_keys.h"
 
@@ -311,6 +312,7 @@ Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
   OpenedDb db = nullptr;
   const auto families = descriptors(kind, options);
   rocksdb::Status status = rocksdb::DB::Open(settings, path, {families[0]}, &made.handles_, &db);
+  note_store_threads();
   made.db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   // Open would write and verify the options file again for each family that it creates.
   std::vector<rocksdb::ColumnFamilyHandle*> added;
@@ -371,6 +373,7 @@ rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, R
     if (check_families() && lacks_detached_family_) families.pop_back();
     status = rocksdb::DB::OpenForReadOnly(settings, path_, families, &handles_, &db);
   }
+  note_store_threads();
   db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   return status;
 }

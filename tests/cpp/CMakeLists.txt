@@ -1,6 +1,11 @@
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME api_test SPLIT api SOURCES ${tests} LIBS waggle LABEL integration)
 
+add_executable(waggle_ending_program ending_program.cc)
+target_link_libraries(waggle_ending_program PRIVATE waggle)
+waggle_python_tests(api "PYTHONPATH=${python_path}"
+  "WAGGLE_ENDING_PROGRAM=$<TARGET_FILE:waggle_ending_program>")
+
 # A project of a user: installed, found and built from outside.
 waggle_add_test(api_consumer_test
   COMMAND ${CMAKE_COMMAND}

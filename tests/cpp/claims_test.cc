@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <future>
 #include <mutex>
 #include <string>
 #include <vector>
@@ -102,4 +103,38 @@ BOOST_AUTO_TEST_CASE(a_claim_is_handed_over_and_lost_ones_are_told) {
   BOOST_TEST(ada_heard.wait_for("planner is led by nobody"));
   BOOST_TEST(take(ada->claim("leader/planner", {.wait = kPatience})).checkpoint.value_or("") ==
              "at step 3");
+}
+
+BOOST_AUTO_TEST_CASE(a_claim_call_outlasts_an_outage_within_the_configured_timeout_and_no_longer) {
+  const TempDirectory directory;
+  const SynchronizerConfig settings{.listen = "ipc://" + directory.file("hive")};
+  AgentConfig config{.coordinator = settings.listen, .swarm = "bees", .agent = "brief"};
+  config.claim_timeout = milliseconds(100);
+  const auto brief = take(SwarmAgent::open(config));
+  config.agent = "patient";
+  config.claim_timeout = kPatience;
+  const auto patient = take(SwarmAgent::open(config));
+  auto waiting = std::async(std::launch::async, [&] { return patient->claim("plan"); });
+  // Together these take longer than the default timeout.
+  const auto began = std::chrono::steady_clock::now();
+  int timeouts = 0;
+  for (; std::chrono::steady_clock::now() - began < std::chrono::seconds(11); ++timeouts)
+    BOOST_REQUIRE((brief->claim("other").error().code == StatusCode::kTimeout));
+  BOOST_TEST(timeouts > 2);
+  const auto hive = serve(settings);
+  BOOST_TEST(take(waiting.get()).token > 0U);
+}
+
+BOOST_AUTO_TEST_CASE(a_claim_that_a_new_store_lacks_is_lost_as_soon_as_the_agent_rejoins) {
+  const TempDirectory directory;
+  const SynchronizerConfig settings{.listen = "ipc://" + directory.file("hive")};
+  auto hive = serve(settings);
+  Told told;
+  const auto ada = join(member(*hive, "ada"), heard_by(told));
+  take(ada->claim("renewed", {.ttl = std::chrono::hours(1)}));
+  take(ada->claim("manual", {.ttl = std::chrono::hours(1), .renew = false}));
+  hive.reset();
+  hive = serve(settings);
+  BOOST_TEST(told.wait_for("lost renewed"));
+  BOOST_TEST(told.wait_for("lost manual"));
 }

@@ -77,10 +77,35 @@ BOOST_AUTO_TEST_CASE(streams_of_any_size_round_trip) {
     BOOST_TEST((out.str() == bytes));
   }
   const StateItem item = take(bob->get("k"));
-  BOOST_TEST((item.content == ContentKind::kDetached && item.bytes.empty()));
+  BOOST_TEST((item.content == ContentKind::kDetached && item.bytes == large_bytes()));
   BOOST_TEST(item.stub.value().size == large_bytes().size());
   BOOST_TEST(item.stub.value().hash.size() == 32U);
   BOOST_TEST((take(hive->memory("bees")->retrieve("synchronized_state", "k")) == large_bytes()));
+}
+
+BOOST_AUTO_TEST_CASE(a_read_modify_write_keeps_a_large_value) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  const WriteResult first = committed(hive->put_state("bees", "k", large_bytes()));
+  const StateItem read = take(ada->get("k", first.revision));
+  committed(
+      ada->commit(WriteGroup().put("k", read.bytes + "a").if_version(read.version), kPatience));
+  committed(hive->put_state("bees", "k", take(hive->get_state("bees", "k")).bytes + "b"));
+  BOOST_TEST((take(hive->get_state("bees", "k")).bytes == large_bytes() + "ab"));
+}
+
+BOOST_AUTO_TEST_CASE(a_large_value_that_a_read_could_not_load_is_not_replaced_by_mistake) {
+  auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  const WriteResult put = committed(hive->put_state("bees", "k", large_bytes()));
+  take(ada->list("k", put.revision));
+  hive.reset();
+  const StateItem offline = take(ada->get("k", 0, std::chrono::milliseconds(200)));
+  BOOST_TEST((offline.bytes.empty() && offline.stub.value().size == large_bytes().size()));
+  BOOST_TEST(ada->put("k", offline.bytes + "more").error().text.contains("get_stream()"));
+  std::istringstream on_purpose("small");
+  take(ada->put_stream("k", on_purpose));
+  take(ada->put("k", "smaller"));
 }
 
 BOOST_AUTO_TEST_CASE(a_group_takes_streams_and_large_values_with_conditions) {

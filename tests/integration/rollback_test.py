@@ -283,6 +283,28 @@ class PowerFailure(program.Case):
         self.assertEqual(server.wait(), 0)
         self.assertEqual(self.start_on("left").ready["epoch"], server.ready["epoch"])
 
+    def test_a_queued_write_is_recognized_after_a_move_that_lost_nothing(self):
+        server = self.start_on("store")
+        self.out("state", "put", "site", "oak")
+        agent = self.attached_agent("device", "--data", "device", "--drain", "0s")
+        agent.ask(op="get", key="site", at_least=1)
+        server.signal(signal.SIGTERM)
+        server.wait()
+        agent.send({"op": "put", "key": "order", "value": "tea"},
+                   {"op": "put", "key": "site", "value": "elm", "if_absent": True})
+        queued = [{name: event[name] for name in ("incarnation", "seq")}
+                  for event in (agent.wait_for("queued"), agent.wait_for("queued"))]
+        agent.end()
+        shutil.copytree(self.directory / "store", self.directory / "moved",
+                        ignore=shutil.ignore_patterns("*.sock"))
+        server = self.start_on("moved")
+        agent = self.attached_agent("device", "--data", "device")
+        self.assertEqual([agent.wait_for("settled")["queued_as"] for _ in queued], queued)
+        kept, = agent.ask(op="refused_list")["writes"]
+        self.assertEqual({name: kept[name] for name in queued[1]}, queued[1])
+        server.wait_for_message("starting a new epoch")
+        self.assertNotIn("WARNING", server.messages)
+
     def test_a_start_after_a_crash_begins_a_new_epoch(self):
         lost = self.lose_a_write()
         self.check_new_epoch(self.start_on("left"), *lost)

@@ -17,7 +17,6 @@ PYBIND11_MODULE(_native, module) {
       PyErr_Format(type.ptr(), "%s", error.what());
     }
   });
-  install_fork_handler();
 
   module.attr("version") = WAGGLE_VERSION;
   module.def("glob_match", &waggle::glob_match);

@@ -1,18 +1,7 @@
 #include "bindings/python/native/support.h"
 
-#include <cstdio>
-#include <cstdlib>
-
-#include <pthread.h>
-
 namespace waggle::python {
-namespace {
-
-unsigned fork_count = 0;
-bool store_opened = false;
-bool store_threads_lost = false;
-
-}  // namespace
+namespace {}  // namespace
 
 Arguments parse_options(const std::string& text) {
   return Arguments(value_or_throw(parse_json(text)));
@@ -45,42 +34,15 @@ bool WithoutGil::run(const std::function<void()>& call) {
   return succeeded;
 }
 
-ProcessBound::ProcessBound() : forks_(fork_count) {}
-
-bool ProcessBound::inherited() const {
-  return forks_ != fork_count;
-}
-
 void ProcessBound::check_process() const {
   if (inherited())
     throw CodedError(Code::kUnavailable,
                      "this object was inherited through fork(); open a new one in the child");
 }
 
-void install_fork_handler() {
-  pthread_atfork(nullptr, nullptr, [] {
-    ++fork_count;
-    store_threads_lost = store_opened;
-  });
-  // RocksDB's static destructors would wait forever for threads that only the parent has.
-  py::module_::import("atexit").attr("register")(py::cpp_function([] {
-    if (!store_threads_lost) return;
-    on_exit(
-        [](int status, void*) {
-          (void)std::fflush(nullptr);
-          _exit(status);
-        },
-        nullptr);
-  }));
-}
-
 void prepare_store(const std::string& directory) {
-  if (directory.empty()) return;
-  if (store_threads_lost)
-    throw CodedError(Code::kUnsupported,
-                     "a forked child cannot open a data directory after its parent has opened one; "
-                     "use multiprocessing's 'spawn' start method");
-  store_opened = true;
+  if (const Status usable = check_can_open_store(directory); !usable)
+    throw CodedError(usable.error().code, usable.error().text);
 }
 
 }  // namespace waggle::python

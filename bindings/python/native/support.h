@@ -13,6 +13,7 @@
 #include <pybind11/stl.h>
 #include <unistd.h>
 
+#include "memory/forks.h"
 #include "ops/arguments.h"
 
 namespace waggle::cli {
@@ -60,17 +61,10 @@ class WithoutGil {
 };
 
 // The base of objects that own threads. A forked child has the object but not the threads.
-class ProcessBound {
+class ProcessBound : public ForkCheck {
  public:
-  [[nodiscard]] bool inherited() const;
   // Throws in a forked child.
   void check_process() const;
-
- protected:
-  ProcessBound();
-
- private:
-  unsigned forks_;
 };
 
 struct DeleteUnlessInherited {
@@ -84,7 +78,6 @@ struct DeleteUnlessInherited {
 template <typename T>
 using BoundClass = py::class_<T, std::unique_ptr<T, DeleteUnlessInherited>>;
 
-void install_fork_handler();
 // Call before opening a store. Throws if RocksDB's thread pool was lost in a fork.
 void prepare_store(const std::string& directory);
 

@@ -9,6 +9,7 @@
 
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
+#include "runtime/io/blocked_signals.h"
 #include "runtime/io/shared_library.h"
 
 #ifdef WAGGLE_HAVE_CZMQ
@@ -54,15 +55,10 @@ class BeaconSocket final : public Beacon {
       czmq().zsys_handler_set(nullptr);
       czmq().zsys_set_logstream(nullptr);
     });
-    // The actor's thread inherits this mask. A signal would stop it.
-    sigset_t all;
-    sigset_t previous;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &previous);
+    const BlockedSignals blocked;  // a signal would stop the actor's thread
     actor_ = czmq().zactor_new(czmq().zbeacon, nullptr);
     if (actor_ != nullptr && czmq().zsock_send(actor_, "si", "CONFIGURE", int{udp_port}) == 0)
       address_ = receive();
-    pthread_sigmask(SIG_SETMASK, &previous, nullptr);
   }
   ~BeaconSocket() override { czmq().zactor_destroy(&actor_); }
   BeaconSocket(const BeaconSocket&) = delete;
