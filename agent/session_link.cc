@@ -371,7 +371,8 @@ void SessionLink::leave_channel() {
   send(make_message(RelayRequest{session_, RelayMode::kAll}));
 }
 
-void SessionLink::handle(const NoSession& /*gone*/) {
+void SessionLink::handle(const NoSession& gone) {
+  if (!gone.text.empty()) return rejoin(Code::kUnavailable, gone.text);
   rejoin(Code::kUnavailable,
          disconnected_ ? "the connection to the coordinator was lost"
                        : "the coordinator no longer has this session: the connection was "

@@ -85,6 +85,7 @@ void PortProber::advance(const std::string& address, Probe& probe) const {
     probe.failures = 0;
     probe.reached = true;
   }
+  probe.attempt.check_name(monotonic_now(), Instant());
   if (monotonic_now() < probe.next) return;
   // This attempt counts as failed until it connects.
   if (probe.failures == kFailuresToReport)

@@ -256,7 +256,7 @@ void Membership::probe_holder(const Received& received, const Session& holder) {
   const ContestedHello hello{received, holder.peer, step_.now() + kProbeTimeout};
   // Agents of every version ignore a message that does not name their session.
   if (contested_.try_emplace(received.peer, hello).second)
-    step_.send(holder.peer, make_message(HeartbeatAck{}));
+    step_.emit(SendTo{.peer = holder.peer, .message = make_message(HeartbeatAck{}), .probe = true});
 }
 
 Instant Membership::next_wake() const {

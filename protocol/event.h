@@ -144,6 +144,8 @@ struct SendTo {  // coordinator -> one peer
   PeerId peer;
   MessagePtr message;
   Packing compression = Packing::kNone;
+  // A peer whose relay is lost may be moving to another, so only a probe reports it as lost.
+  bool probe = false;
 };
 struct Broadcast {  // coordinator -> everyone in the swarm
   static constexpr SendKind kKind{1};

@@ -9,8 +9,8 @@
 #include "base/patience.h"
 #include "protocol/messages/claims.h"
 #include "runtime/io/addresses/endpoint.h"
+#include "runtime/io/addresses/host_names.h"
 #include "runtime/io/polling/fiber.h"
-#include "runtime/io/sockets/handshake_watch.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {
@@ -21,7 +21,6 @@ constexpr std::int64_t kResendMillisMax = 2'000;
 // In timeouts. On a slow link, reconnecting after a cut takes longer than one.
 constexpr std::int64_t kTransferPatience = 3;
 constexpr std::int64_t kStopMillis = 100;
-constexpr std::int64_t kGreetingMillis = 2'000;
 
 }  // namespace
 
@@ -62,7 +61,6 @@ Result<MessagePtr> Conversation::next(Instant until) {
       notice != nullptr && !notice->request)
     revoked_ = {notice->token, notice->text};
   if (!message || *message == nullptr) return message;
-  greeted_at_ = Instant::never();
   for (const std::weak_ptr<Ahead>& one : ahead_)
     if (const auto sent = one.lock(); sent && request_of(sent->request) == request_of(**message))
       sent->answer = *message;
@@ -92,19 +90,8 @@ std::optional<std::string> Conversation::revocation(FenceToken token) {
   return token && revoked_.first == token ? std::optional(revoked_.second) : std::nullopt;
 }
 
-bool Conversation::shut_out(const Error& error, Instant deadline) {
+bool Conversation::shut_out(const Error& error) {
   if (error.code != Code::kDenied) return false;
-  const Result<std::vector<Endpoint>> dialled = parse_dial_list(port_->name());
-  const auto answers = [&](const Endpoint& node) {
-    return greets(node, std::min(deadline, in(kGreetingMillis / std::ssize(*dialled))));
-  };
-  if (dialled && may_be_outage(error)) {
-    // The coordinator that greets may have just come back, so only a later cut shows a wrong key.
-    const Instant now = monotonic_now();
-    greeted_at_ = std::ranges::any_of(*dialled, answers) ? std::min(greeted_at_, monotonic_now())
-                                                         : Instant::never();
-    if (greeted_at_ == Instant::never() || now - greeted_at_ < Millis{kResendMillis}) return false;
-  }
   ended_ = error;
   return true;
 }
@@ -128,7 +115,7 @@ Status Conversation::join(Instant deadline) {
       if (measures_silence() && !refused && port_->busy())
         deadline = std::clamp(in(silence_max_.count), deadline, latest);
       if (!message) {
-        if (message.error().code == Code::kUnsupported || shut_out(message.error(), deadline))
+        if (message.error().code == Code::kUnsupported || shut_out(message.error()))
           return std::unexpected(std::move(message.error()));
         if (message.error().code == Code::kUnavailable) refused = std::move(message.error());
         continue;
@@ -161,13 +148,16 @@ Status Conversation::join(Instant deadline) {
   if (refused) return std::unexpected(*refused);
   const Result<std::vector<Endpoint>> dialled = parse_dial_list(port_->name());
   if (!dialled) return failed(Code::kUnavailable, "the coordinator does not answer; retry later");
-  if (const std::string why = why_silent(dialled->front()); !why.empty())
-    return failed(Code::kUnavailable,
-                  fmt::format("no coordinator answers at {}: {}", port_->name(), why));
+  std::string why = why_silent(dialled->front());
+  if (port_->connected())
+    why =
+        "it accepts connections, so the coordinator is stalled, or a relay there has lost its "
+        "link to it; see its log, or raise --timeout";
   return failed(Code::kUnavailable,
-                fmt::format("no coordinator answers at {}; start one with `waggle serve`, check "
-                            "--coordinator, or raise --timeout; if a relay runs there, see its log",
-                            port_->name()));
+                fmt::format("no coordinator answers at {}{}", port_->name(),
+                            why.empty() ? "; start one with `waggle serve`, check --coordinator, "
+                                          "or raise --timeout"
+                                        : ": " + why));
 }
 
 Error Conversation::no_answer(std::string_view to) const {
@@ -235,7 +225,7 @@ Status Conversation::repeat_until_answered(Asking& asking, Instant deadline) {
         return failed(Code::kUnavailable, fmt::format("{} is shut down", port_->name()));
       if (stop_ && stop_()) return failed(Code::kUnavailable, "interrupted");
       Result<MessagePtr> message = next(again);
-      if (!message && shut_out(message.error(), deadline))  // it connected anew
+      if (!message && shut_out(message.error()))  // it connected anew
         return std::unexpected(*ended_);
       if (!message) continue;
       if (*message == nullptr) {

@@ -116,7 +116,7 @@ class Conversation {
   [[nodiscard]] bool note_transfer(Instant& deadline);
   [[nodiscard]] Result<MessagePtr> next(Instant until);
   // Of what the port says: the coordinator there does not let this client in, which is its end.
-  [[nodiscard]] bool shut_out(const Error& error, Instant deadline);
+  [[nodiscard]] bool shut_out(const Error& error);
 
   std::unique_ptr<MessagePort> port_;
   const Hello hello_;
@@ -128,7 +128,6 @@ class Conversation {
   Welcome welcome_;
   SessionId session_;  // 0: hello has to be said
   std::optional<Error> ended_;
-  Instant greeted_at_ = Instant::never();  // by a coordinator whose connections are cut
   std::vector<std::weak_ptr<Ahead>> ahead_;
   std::pair<FenceToken, std::string> revoked_;  // by the newest notice
   std::string outage_;  // why no cluster node serves the swarm; empty if none has said so

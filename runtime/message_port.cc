@@ -69,6 +69,7 @@ class SocketPort final : public MessagePort {
     return std::exchange(connection_changed_, false);
   }
   [[nodiscard]] bool busy() const override { return transport_->busy(); }
+  [[nodiscard]] bool connected() const override { return transport_->connected(); }
   [[nodiscard]] bool closed() const override { return false; }
   [[nodiscard]] std::string name() const override { return name_; }
 

@@ -27,6 +27,8 @@ class MessagePort {
   [[nodiscard]] virtual Result<MessagePtr> receive(std::chrono::milliseconds timeout) = 0;
   // Something is on its way, in either direction, as far as that can be told.
   [[nodiscard]] virtual bool busy() const { return false; }
+  // True if a socket has completed its handshake.
+  [[nodiscard]] virtual bool connected() const { return false; }
   // The newest one since the last call. receive() returns null when there is one.
   [[nodiscard]] virtual std::optional<SlowTransfer> take_transfer() { return std::nullopt; }
   // True if the connection has gone down or up since the last call. receive() then returns null.

@@ -87,7 +87,8 @@ struct Attached {
 // A frame came from a peer without that session: say hello again.
 struct NoSession {
   static constexpr MessageKind kKind{4, "no_session"};
-  SessionId session;  // the one that the frame named
+  SessionId session;   // the one that the frame named
+  std::string text{};  // why, if the sender knows
 };
 // The session was ended: the id was taken over by a later session.
 struct Fenced {

@@ -4,7 +4,11 @@ add_executable(waggle_many_agents many_agents.cc)
 target_link_libraries(waggle_many_agents PRIVATE waggle fmt::fmt)
 waggle_use_precompiled(waggle_pch waggle_many_agents)
 
-waggle_python_tests(integration "WAGGLE_LINEARIZABLE=$<TARGET_FILE:waggle_linearizable>"
+add_library(waggle_name_server MODULE name_server.cc)
+target_link_libraries(waggle_name_server PRIVATE ${CMAKE_DL_LIBS})
+
+waggle_python_tests(integration "WAGGLE_NAME_SERVER=$<TARGET_FILE:waggle_name_server>"
+  "WAGGLE_LINEARIZABLE=$<TARGET_FILE:waggle_linearizable>"
   "WAGGLE_MANY_AGENTS=$<TARGET_FILE:waggle_many_agents>" "PYTHONPATH=${python_path}")
 waggle_set_tests("^integration_" SKIP_RETURN_CODE 77)
 

@@ -4,6 +4,7 @@ import base64
 import random
 import signal
 import socket
+import time
 
 import proxy
 from inbox import program
@@ -88,6 +89,40 @@ class Relay(program.Case):
         coordinator = self.serve(*ACCEPT, config=EPHEMERAL).ready["endpoint"]
         relays = [self.relay(coordinator), self.relay(coordinator)]
         self.check_move(relays, relays[0].end)
+
+    def test_an_agent_that_died_with_its_relay_gets_its_id_back(self):
+        coordinator = self.serve("--memory", *ACCEPT, heartbeat="1h").ready["endpoint"]
+        relay = self.relay(coordinator)
+        agent = self.attached_agent("scout")
+        relay.end()
+        agent.end()
+        self.relay(coordinator)
+        self.attached_agent("scout")
+
+    def test_an_outage_behind_a_relay_is_called_an_outage(self):
+        serve = self.serve("--memory", *ACCEPT)
+        self.relay(self.endpoint)
+        agent = self.attached_agent("scout")
+        serve.end()
+        self.assertEqual(agent.wait_for("link", state="lost")["text"],
+                         "the relay has lost its link to the coordinator")
+        self.assertIn("a relay there has lost its link",
+                      self.expect(5, "status", "--timeout", program.BRIEF_TIMEOUT).stderr)
+
+    def test_a_forwarded_port_without_a_coordinator_denies_nobody(self):
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(program.PATIENCE)
+        self.endpoint = f"tcp://127.0.0.1:{listener.getsockname()[1]}"
+        agent = self.agent("device")
+        relay = self.start("relay", "--coordinator", self.endpoint, "--listen", "tcp://127.0.0.1:0")
+        began = time.monotonic()
+        while time.monotonic() - began < 6:  # a wrong key shows sooner
+            listener.accept()[0].close()
+        self.assertIsNone(relay.process.poll())
+        agent.close_input()
+        agent.wait()
+        self.assertEqual({event["code"] for event in agent.events if event.get("state") == "lost"},
+                         {"unavailable"})
 
     def test_an_agent_leaves_a_frozen_relay(self):
         coordinator = self.serve(*ACCEPT, config=EPHEMERAL).ready["endpoint"]

@@ -4,9 +4,7 @@
 #include <optional>
 
 #include <fmt/format.h>
-#include <netdb.h>
 #include <sys/un.h>
-#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/parse_number.h"
@@ -180,19 +178,6 @@ Result<std::vector<Endpoint>> parse_dial_list(std::string_view text) {
   }
   return failed(Code::kRejected,
                 "expected at most " + std::to_string(kMaxEndpoints) + " endpoints");
-}
-
-std::string why_silent(const Endpoint& dialled) {
-  if (dialled.kind == Endpoint::Kind::kIpc && access(dialled.path.c_str(), F_OK) != 0)
-    return "there is no socket " + in_quotes(dialled.path);
-  if (dialled.kind != Endpoint::Kind::kTcp || is_ipv6(dialled)) return {};
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int wrong = getaddrinfo(dialled.host.c_str(), nullptr, &hints, &found);
-  if (wrong == 0) freeaddrinfo(found);
-  if (wrong == 0) return {};
-  return "the host name " + in_quotes(dialled.host) + " cannot be resolved: " + gai_strerror(wrong);
 }
 
 Result<Endpoint> channel_endpoint(const Endpoint& listen, const SwarmId& swarm,

@@ -46,9 +46,6 @@ struct Endpoint {
 // One or more comma-separated endpoints, without duplicates. A path may contain commas.
 inline constexpr std::size_t kMaxEndpoints = 64;
 [[nodiscard]] Result<std::vector<Endpoint>> parse_dial_list(std::string_view text);
-// Of an endpoint where nobody answers, what this machine can tell: a name without an address, a
-// socket file that is not there. Empty: nothing. Asks the resolver, which may take seconds.
-[[nodiscard]] std::string why_silent(const Endpoint& dialled);
 
 // ---- broadcast channels ------------------------------------------------------------------------
 

@@ -22,15 +22,17 @@ NodeProbes::NodeProbes(const ZmqContext& context, LinkKeysPtr keys, bool explain
 
 void NodeProbes::send(const Endpoint& node, const Hello& probe, Instant now) {
   Connection* connection = find_or_connect(node, now);
-  if (connection != nullptr) std::ignore = connection->socket.send(encode(probe), false);
+  if (connection == nullptr) return;
+  connection->socket.check_name(now, connection->expires + Millis{-kProbeIdleTimeout.count});
+  std::ignore = connection->socket.send(encode(probe), false);
 }
 
 NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node, Instant now) {
   const auto found = std::ranges::find(connections_, node, &Connection::node);
   if (found != connections_.end()) return &*found;
-  Result<Socket> socket = Socket::open(
-      context_, zmq::socket_type::dealer,
-      {.send_high_water = 1, .frame_bytes_max = kMaxRedirectBytes, .ipv6 = is_ipv6(node)});
+  Result<Socket> socket =
+      Socket::open(context_, zmq::socket_type::dealer,
+                   {.send_high_water = 1, .frame_bytes_max = kMaxRedirectBytes});
   if (!socket) return nullptr;
   Connection connection{node, {}, std::move(*socket), now + kProbeIdleTimeout};
   connection.socket.set(zmq::sockopt::linger, 0);

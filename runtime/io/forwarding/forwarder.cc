@@ -79,6 +79,11 @@ bool Forwarder::responds(const std::string& owner) const {
          monotonic_now() - link->second.heard < kRelayResponseTime;
 }
 
+Endpoint Forwarder::address_of(const std::string& owner) const {
+  const auto link = links_.find(owner);
+  return link != links_.end() ? link->second.socket.dialled() : Endpoint();
+}
+
 Status Forwarder::open(const Received& hello, const Frame& frame, const std::string& user_id,
                        const Destination& destination) {
   if (routes_.size() >= kMaxRoutes)
@@ -229,6 +234,7 @@ void Forwarder::update_state(Link& link, Instant now) {
   if (!writable && (link.connected || now - link.heard >= timeout))
     link.failure = {Code::kUnavailable, "there is no connection to it"};
   link.connected = link.connected || writable;
+  if (!link.connected) link.socket.check_name(now, link.heard);
   if (writable && !is_relay()) accept(link);
 }
 

@@ -73,6 +73,8 @@ class Forwarder final : public PollSource {
   void say_goodbye();
   // True if the owner has accepted a relay's link, and has sent something in the last seconds.
   [[nodiscard]] bool responds(const std::string& owner) const;
+  // Where the link to that owner leads. Unlike `owner`, it has no host name.
+  [[nodiscard]] Endpoint address_of(const std::string& owner) const;
 
   // Thread-safe.
   [[nodiscard]] std::uint64_t clients() const { return client_count_; }

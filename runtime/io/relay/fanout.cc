@@ -32,23 +32,22 @@ bool is_broadcast_of(const Message& message, const SwarmId& swarm, StartId start
 
 }  // namespace
 
-std::string Fanout::join(const PeerId& peer, const Forwarder::Destination& destination,
+std::string Fanout::join(const PeerId& peer, const SwarmId& swarm, const Endpoint& owner,
                          const Welcome& welcome) {
-  Feed& feed = feeds_[destination.swarm];
+  Feed& feed = feeds_[swarm];
   if (!feed.socket.is_open() || feed.start != welcome.start || feed.channel != welcome.channel) {
-    subscribe(feed, destination.owner, welcome);
-    agents_.send(OpenChannel{destination.swarm, {}});
+    subscribe(feed, owner, welcome);
+    agents_.send(OpenChannel{swarm, {}});
   }
   feed.sessions[peer] = welcome.nonce;
   feed.copied_to.erase(peer);
-  return agents_.channel_of(destination.swarm);
+  return agents_.channel_of(swarm);
 }
 
 // If this fails, the agents ask the coordinator for copies of their own.
-void Fanout::subscribe(Feed& feed, const std::string& owner, const Welcome& welcome) {
+void Fanout::subscribe(Feed& feed, const Endpoint& owner, const Welcome& welcome) {
   unsubscribe(feed);
-  Result<Endpoint> source = parse_dial(owner);
-  if (source) source = broadcast_endpoint(*source, welcome.channel);
+  const Result<Endpoint> source = broadcast_endpoint(owner, welcome.channel);
   Result<Socket> socket =
       Socket::open(context_, zmq::socket_type::xsub,
                    {.send_high_water = static_cast<int>(limits::kSessions),

@@ -21,7 +21,7 @@ class Fanout final : public PollSource {
       : context_(context), options_(options), agents_(agents) {}
 
   // Notes a new session. Returns the channel to name in its Welcome; empty if there is none.
-  [[nodiscard]] std::string join(const PeerId& peer, const Forwarder::Destination& destination,
+  [[nodiscard]] std::string join(const PeerId& peer, const SwarmId& swarm, const Endpoint& owner,
                                  const Welcome& welcome);
   void leave(const PeerId& peer, const SwarmId& swarm);
   // Asks the coordinator to attach a session. The request follows the relay's own subscription on
@@ -51,7 +51,7 @@ class Fanout final : public PollSource {
     std::unordered_set<PeerId> copied_to;
   };
 
-  void subscribe(Feed& feed, const std::string& owner, const Welcome& welcome);
+  void subscribe(Feed& feed, const Endpoint& owner, const Welcome& welcome);
   void unsubscribe(Feed& feed);
   void pump(const SwarmId& swarm, Feed& feed, Instant now);
 

@@ -116,6 +116,12 @@ bool RelayLinks::send(RelayedPeer peer, Frame frame) {
   return true;
 }
 
+bool RelayLinks::probe(std::uint64_t relay) {
+  send({relay, kLinkItself}, Frame());
+  const auto link = links_.find(relay);
+  return link != links_.end() && !link->second.ended;
+}
+
 int RelayLinks::write(std::string_view routing_id, std::uint64_t client, Frame& frame) {
   int error = router_.send(routing_id, true);
   if (error == 0) error = router_.send(encode_reply_header(client), true);
@@ -148,8 +154,7 @@ void RelayLinks::retry() {
   next_sweep_ = monotonic_now() + kRelayLinkSweep;
   for (auto& [number, link] : links_) {
     if (++link.silent_sweeps > kMaxSilentSweeps) link.ended = true;
-    // A ROUTER socket reports a closed connection only when it sends.
-    send({number, kLinkItself}, Frame());
+    probe(number);
   }
   remove_ended();
 }

@@ -47,6 +47,8 @@ class RelayLinks {
   // Returns false if the frame is dropped, because the link is full or has ended. A small
   // frame waits for the next retry().
   bool send(RelayedPeer peer, Frame frame);
+  // Returns false if that link has ended. A ROUTER socket reports that only when it sends.
+  bool probe(std::uint64_t relay);
   // Ends the links whose keys are no longer authorized.
   void drop_revoked();
 

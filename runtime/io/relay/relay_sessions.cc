@@ -151,7 +151,9 @@ void RelaySessions::on_welcome(const PeerId& peer, Client& client, Welcome welco
   }
   client.session = welcome.session;
   welcome.features &= kFeatures;  // a newer coordinator may know messages that this relay does not
-  if (!welcome.channel.empty()) welcome.channel = fanout_.join(peer, client.destination, welcome);
+  if (!welcome.channel.empty())
+    welcome.channel = fanout_.join(peer, client.destination.swarm,
+                                   forwarder_.address_of(client.destination.owner), welcome);
   reply(peer, std::move(welcome));
 }
 
@@ -173,7 +175,8 @@ void RelaySessions::on_route_closed(const PeerId& peer) {
   agents_.send(DropPeer{peer});
   // To a command, NoSession means that its last request was not applied. That is unknown here, so
   // a command gets NoSession only in reply to a retry.
-  if (client.role != Role::kClient && client.session) reply(peer, NoSession{client.session});
+  if (client.role != Role::kClient && client.session)
+    reply(peer, NoSession{client.session, "the relay has lost its link to the coordinator"});
   if (client.joining) defer(peer, client.destination.swarm, false);
   forget(peer);
 }

@@ -18,8 +18,9 @@ namespace {
 // or to a proxy with nobody behind it; but a coordinator with another key cuts it every time.
 constexpr int kCutTimes = 4;
 constexpr Millis kCutLong{1'000};
+// After one greeting, the coordinator may have just come back. Two have a cut between them.
+constexpr int kGreetings = 2;
 constexpr std::uint32_t kMoment = 250;  // ms from one piece of a message to the next
-constexpr const char* kOrOutage = "; a proxy that cannot reach the coordinator also causes this";
 
 constexpr int kFailures = ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
                           ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
@@ -30,36 +31,55 @@ std::string text_of(int event, bool with_keys) {
   if (event == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
     return "this key is not authorized; add it on the coordinator with `waggle keys authorize`, "
            "then send the coordinator SIGHUP";
-  return std::string(with_keys
-                         ? "the coordinator has a different key or uses no keys; check "
-                           "--coordinator-key (for a relay, pass the relay's key)"
-                         : "the coordinator requires a key; create one with `waggle keys new`, "
-                           "have it authorized, and pass --key and --coordinator-key")
-      .append(event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL ? kOrOutage : "");
+  return with_keys ? "the coordinator has a different key or uses no keys; check "
+                     "--coordinator-key (for a relay, pass the relay's key)"
+                   : "the coordinator requires a key; create one with `waggle keys new`, "
+                     "have it authorized, and pass --key and --coordinator-key";
 }
 
 }  // namespace
 
 HandshakeWatch::HandshakeWatch(const ZmqContext& context, Socket& watched, bool with_keys)
-    : with_keys_(with_keys) {
+    : context_(&context), with_keys_(with_keys) {
   // libzmq does not wait: a client that is asked nothing for days reads none.
   if (Result<Socket> monitor = watched.monitor(context, kTold, false))
     monitor_ = std::move(*monitor);
 }
 
-Error HandshakeWatch::cut_short() {
+Error HandshakeWatch::cut_short(const std::string& endpoint) {
   const Instant now = monotonic_now();
-  if (++cut_ == 1) first_cut_ = now;
-  if (cut_ >= kCutTimes && now - first_cut_ >= kCutLong)
+  if (++cuts_.count == 1) cuts_.first = now;
+  if (cuts_.greetings < kGreetings) {
+    if (!cuts_.plain.is_open()) open_plain(endpoint);
+  } else if (cuts_.count >= kCutTimes && now - cuts_.first >= kCutLong) {
     return {Code::kDenied, text_of(ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL, with_keys_)};
+  }
   return {Code::kUnavailable,
           "the connection closed during the handshake; the coordinator is restarting, or a proxy "
           "or forwarded port cannot reach it"};
 }
 
+void HandshakeWatch::open_plain(const std::string& endpoint) {
+  const Result<Endpoint> address = parse_dial(endpoint);
+  Result<Socket> plain = Socket::open(*context_, zmq::socket_type::stream, {.frame_bytes_max = -1});
+  if (address && plain && plain->connect(*address)) cuts_.plain = *std::move(plain);
+}
+
+// Each message begins with a frame that names the connection. Empty ones mark its start and end.
+void HandshakeWatch::read_greeting() {
+  Frame frame;
+  bool more = false;
+  while (cuts_.plain.is_open() && cuts_.plain.receive(frame, more)) {
+    if (more || (frame.size() == 0 && !std::exchange(cuts_.plain_connected, true))) continue;
+    cuts_.greetings = frame.bytes().starts_with('\xff') ? cuts_.greetings + 1 : 0;
+    cuts_.plain.close_now();
+    cuts_.plain_connected = false;
+  }
+}
+
 // The kernel accepts connections for a paused process, so silence says nothing about keys.
 Error HandshakeWatch::timed_out() {
-  cut_ = 0;
+  cuts_ = {};
   return {Code::kUnavailable,
           "the handshake timed out; check whether the coordinator is paused or overloaded"};
 }
@@ -67,9 +87,10 @@ Error HandshakeWatch::timed_out() {
 std::optional<Error> HandshakeWatch::take() {
   std::optional<Error> found;
   if (!monitor_.is_open()) return found;
+  read_greeting();
   while (const auto told = monitor_.next_event()) {
     if (told->event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
-      cut_ = 0;
+      cuts_ = {};
       reach_ = Reach::kConnected;
     } else if (told->event == ZMQ_EVENT_CONNECTED) {
       connection_ = told->value;
@@ -77,7 +98,8 @@ std::optional<Error> HandshakeWatch::take() {
     } else if (told->event == ZMQ_EVENT_CONNECT_RETRIED) {
       reach_ = Reach::kRefused;
     } else if (told->event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL) {
-      found = told->value == EPIPE || told->value == ECONNRESET ? cut_short() : timed_out();
+      found = told->value == EPIPE || told->value == ECONNRESET ? cut_short(told->endpoint)
+                                                                : timed_out();
     } else if ((told->event & kFailures) != 0) {
       found = Error{Code::kDenied, text_of(told->event, with_keys_)};
     }
@@ -91,35 +113,6 @@ bool HandshakeWatch::busy() const {
   return getsockopt(connection_, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
          (info.tcpi_unacked > 0 || info.tcpi_notsent_bytes > 0 ||
           info.tcpi_last_data_recv < kMoment);
-}
-
-bool may_be_outage(const Error& denial) {
-  return denial.text.ends_with(kOrOutage);
-}
-
-bool greets(const Endpoint& endpoint, Instant until) {
-  if (endpoint.kind != Endpoint::Kind::kTcp) return true;  // ZeroMQ reads no plain bytes of others
-  const ZmqContext context;
-  Result<Socket> plain = Socket::open(context, zmq::socket_type::stream,
-                                      {.frame_bytes_max = -1, .ipv6 = is_ipv6(endpoint)});
-  if (!plain || !plain->connect(endpoint)) return true;
-  int ends = 0;  // an empty frame when the connection is there, and one when it is gone
-  while (ends < 2 && monotonic_now() < until) {
-    zmq::pollitem_t item = plain->poll_item();
-    check_zmq([&] {
-      const std::int64_t left = std::max<std::int64_t>((until - monotonic_now()).count, 0);
-      zmq::poll(&item, 1, std::chrono::milliseconds(left));
-    });
-    Frame frame;
-    bool more = false;
-    while (plain->receive(frame, more)) {
-      if (more) continue;  // names the connection
-      if (frame.bytes().starts_with('\xff')) return true;
-      if (frame.size() > 0) return false;
-      ++ends;
-    }
-  }
-  return false;
 }
 
 }  // namespace waggle

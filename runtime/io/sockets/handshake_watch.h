@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "base/status.h"
 #include "base/time.h"
@@ -35,26 +36,34 @@ class HandshakeWatch {
   [[nodiscard]] bool busy() const;
   // As of the last take().
   [[nodiscard]] Reach reach() const { return reach_; }
-  void close() { monitor_.close_now(); }
+  void close() {
+    monitor_.close_now();
+    cuts_ = {};
+  }
 
  private:
-  [[nodiscard]] Error cut_short();
-  [[nodiscard]] Error timed_out();
+  // The connections that have ended within the handshake, since one succeeded. To a monitor, a
+  // coordinator with other keys and a proxy with nobody behind it look the same. But a coordinator
+  // greets before any keys (https://rfc.zeromq.org/spec/37/), which a plain connection can see.
+  struct Cuts {
+    int count = 0;
+    Instant first{};
+    Socket plain{};
+    bool plain_connected = false;
+    int greetings = 0;  // of consecutive plain connections
+  };
 
+  [[nodiscard]] Error cut_short(const std::string& endpoint);
+  [[nodiscard]] Error timed_out();
+  void open_plain(const std::string& endpoint);
+  void read_greeting();
+
+  const ZmqContext* context_ = nullptr;
   Socket monitor_;
   bool with_keys_ = false;
   Reach reach_ = Reach::kSilent;
   int connection_ = -1;  // the newest one's descriptor, which may be closed
-  int cut_ = 0;          // connections that ended within the handshake, since one succeeded
-  Instant first_cut_{0};
+  Cuts cuts_;
 };
-
-// True if a denial of take() rests only on cut connections. It then recurs while they do.
-[[nodiscard]] bool may_be_outage(const Error& denial);
-
-// Whether anybody there speaks ZeroMQ; it dials anew and waits, until then at most. To a monitor a
-// coordinator with other keys, which hangs up, and a proxy with nobody behind it are the same; but
-// a coordinator greets first, before any keys (https://rfc.zeromq.org/spec/37/).
-[[nodiscard]] bool greets(const Endpoint& endpoint, Instant until);
 
 }  // namespace waggle

@@ -135,7 +135,8 @@ void ZmqAgentTransport::spoke(int fd) {
 Instant ZmqAgentTransport::next_retry() const {
   if (!dealer_.is_open()) return Instant::never();
   return std::min({locator_.next_probe(), locator_.next_path_check(), locator_.next_silence_check(),
-                   probes_.next_retry()});
+                   probes_.next_retry(),
+                   connection_ == Connection::kUp ? Instant::never() : dealer_.next_name_check()});
 }
 
 bool ZmqAgentTransport::has_work() {
@@ -168,6 +169,12 @@ ZmqAgentTransport::Connection ZmqAgentTransport::note_connected() {
   return std::exchange(connection_, Connection::kUp);
 }
 
+void ZmqAgentTransport::check_name() {
+  if ((dealer_.events() & ZMQ_POLLOUT) == 0)
+    return dealer_.check_name(monotonic_now(), down_since_);
+  if (note_connected() == Connection::kLost) own_.emplace_back(ConnectionChanged{.up = true});
+}
+
 // Without a loop nobody says that a descriptor spoke, so every socket is looked at.
 bool ZmqAgentTransport::worth_a_look(const Socket& socket) const {
   return socket.is_open() && (watch_ == nullptr || socket.may_receive());
@@ -177,6 +184,7 @@ bool ZmqAgentTransport::worth_a_look(const Socket& socket) const {
 
 void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
   flush_hello();
+  if (connection_ != Connection::kUp && dealer_.next_name_check() != Instant::never()) check_name();
   if (flow_blocked_) flush_flow();
   static_cast<void>(take_in());
   if (options_.explain)
@@ -430,7 +438,7 @@ void ZmqAgentTransport::flush_hello() {
 
 void ZmqAgentTransport::join(const JoinChannel& channel) {
   leave();
-  const Result<Endpoint> endpoint = broadcast_endpoint(locator_.target(), channel.channel);
+  const Result<Endpoint> endpoint = broadcast_endpoint(dealer_.dialled(), channel.channel);
   if (!endpoint) return report(endpoint.error().code, endpoint.error().text);
   Result<Socket> sub =
       Socket::open(context_, zmq::socket_type::sub,

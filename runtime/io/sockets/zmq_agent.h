@@ -80,6 +80,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
 
   // Something is on its way to the coordinator, or from it.
   [[nodiscard]] bool busy() const { return flow_.sender.busy() || handshake_.busy(); }
+  [[nodiscard]] bool connected() const { return connection_ == Connection::kUp; }
 
   struct Counters {
     std::uint64_t frames_in = 0;
@@ -103,6 +104,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
 
   [[nodiscard]] Status dial();
   Connection note_connected();  // returns the earlier state
+  void check_name();
   [[nodiscard]] bool worth_a_look(const Socket& socket) const;
   void take_from(Socket& socket, FrameInbox& inbox);
   void give_from(FrameInbox& inbox, bool broadcast, std::vector<Event>& events, std::size_t max);

@@ -57,6 +57,9 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
     if (options_.local != nullptr) options_.local->deliver(send.peer, send.message);
     return;
   }
+  if (const auto relayed = send.probe ? RelayedPeer::of(send.peer) : std::nullopt;
+      relayed && !relays_.probe(relayed->relay))
+    disconnected_.insert(send.peer);
   const Frame* frame = encoded(send.message);
   if (frame == nullptr) return;
   Frame compressed;

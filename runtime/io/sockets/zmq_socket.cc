@@ -1,8 +1,10 @@
 #include "runtime/io/sockets/zmq_socket.h"
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <tuple>
 #include <utility>
 
 #include <fcntl.h>
@@ -13,8 +15,9 @@
 
 #include "base/check.h"
 #include "base/sanitizers.h"
-#include "runtime/io/addresses/address_family.h"
+#include "runtime/io/addresses/host_names.h"
 #include "runtime/io/random.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle {
 
@@ -34,6 +37,8 @@ constexpr int kKeepaliveSeconds = 5;  // from one probe to the next
 constexpr int kKeepaliveProbes = 4;
 constexpr int kReconnectMillis = 100;
 constexpr int kReconnectMaxMillis = 800;  // rounds wait this long for the members after an outage
+constexpr Millis kUnresolvedNameCheck{50};
+constexpr Millis kNameCheck{250};
 // ZMQ_ZAP_ENFORCE_DOMAIN: in zmq.h only of a build with draft functions, but in every 4.3 library.
 constexpr zmq::sockopt::integral_option<93, int, true> kZapEnforceDomain;
 constexpr int kBacklog = 4'096;  // a whole swarm comes back at once
@@ -135,6 +140,8 @@ Socket& Socket::operator=(Socket&& other) noexcept {
     close();
     socket_ = std::move(other.socket_);
     parent_only_ = std::move(other.parent_only_);
+    dialled_ = std::move(other.dialled_);
+    name_ = std::move(other.name_);
     fd_ = other.fd_;
     monitored_ = other.monitored_;
     quiet_ = other.quiet_;
@@ -211,13 +218,39 @@ Status Socket::bind(const Endpoint& endpoint) {
 }
 
 Status Socket::connect(const Endpoint& endpoint) {
-  if (endpoint.kind == Endpoint::Kind::kTcp) set(zmq::sockopt::ipv6, needs_ipv6(endpoint.host));
+  dialled_ = endpoint;
   if (endpoint.kind == Endpoint::Kind::kIpc)
     parent_only_.push_back(ParentOnly::unix_sockets(endpoint.path));
-  const int error = try_zmq([&] { socket_.connect(endpoint.text()); });
+  if (endpoint.kind != Endpoint::Kind::kTcp || is_ip_address(endpoint.host)) return dial();
+  name_ = HostName{std::exchange(dialled_.host, {})};
+  check_name(monotonic_now(), monotonic_now());
+  return {};
+}
+
+Status Socket::dial() {
+  set(zmq::sockopt::ipv6, is_ipv6(dialled_));
+  const int error = try_zmq([&] { socket_.connect(dialled_.text()); });
   if (error == 0) return {};
   return failed(Code::kRejected,
-                "cannot connect to " + endpoint.text() + ": " + zmq_strerror(error));
+                "cannot connect to " + dialled_.text() + ": " + zmq_strerror(error));
+}
+
+void Socket::check_name(Instant now, Instant down_since) {
+  if (!name_ || now < name_->next_check) return;
+  const std::vector<std::string> addresses = addresses_of(name_->host);
+  name_->next_check = now + (addresses.empty() ? kUnresolvedNameCheck : kNameCheck);
+  auto next = std::ranges::find(addresses, dialled_.host);
+  if (next != addresses.end()) {
+    if (addresses.size() == 1 || now - std::max(down_since, name_->dialled_at) < name_->patience)
+      return;
+    name_->patience = std::min(name_->patience + name_->patience, Millis{kHandshakeMillis});
+    ++next;
+  }
+  if (addresses.empty()) return;
+  if (!dialled_.host.empty()) std::ignore = try_zmq([&] { socket_.disconnect(dialled_.text()); });
+  dialled_.host = next != addresses.end() ? *next : addresses.front();
+  name_->dialled_at = now;
+  std::ignore = dial();  // a numeric address is valid
 }
 
 Result<Socket> Socket::monitor(const ZmqContext& context, int events, bool waits) {
@@ -252,8 +285,8 @@ std::optional<Socket::ConnectionEvent> Socket::next_event() {
     std::memcpy(&event, bytes.data(), sizeof event);
     std::memcpy(&value, bytes.data() + sizeof event, sizeof value);
   }
-  if (more) discard_rest();
-  return ConnectionEvent{event, value};
+  if (!more || !receive(frame, more)) return ConnectionEvent{event, value};
+  return ConnectionEvent{event, value, std::string(frame.bytes())};
 }
 
 void Socket::unbind(const std::string& endpoint) {
@@ -279,6 +312,7 @@ void Socket::close() {
   if (std::exchange(monitored_, false)) zmq_socket_monitor(socket_.handle(), nullptr, 0);
   socket_.close();
   parent_only_.clear();
+  name_.reset();
 }
 
 void Socket::close_now() {

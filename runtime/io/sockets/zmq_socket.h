@@ -16,6 +16,7 @@
 
 #include "base/sanitizers.h"
 #include "base/status.h"
+#include "base/time.h"
 #include "memory/parent_only.h"
 #include "runtime/io/keys/keys.h"
 #include "runtime/io/sockets/zmq_call.h"
@@ -84,11 +85,21 @@ class Socket {
   struct ConnectionEvent {
     int event = 0;
     int value = 0;  // mostly the connection's descriptor, see zmq_socket_monitor(3)
+    std::string endpoint{};
   };
   [[nodiscard]] std::optional<ConnectionEvent> next_event();
   // Drops all peers that came by it.
   void unbind(const std::string& endpoint);
+  // If the host is a name, the socket dials one of its addresses, and none while it has none.
   [[nodiscard]] Status connect(const Endpoint& endpoint);
+  // While there is no connection, call it at next_name_check(). It dials the name's next address if
+  // the present one is gone, or has not worked for a while.
+  void check_name(Instant now, Instant down_since);
+  [[nodiscard]] Instant next_name_check() const {
+    return name_ ? name_->next_check : Instant::never();
+  }
+  // What ZeroMQ dials. Its host is empty while a name has no address.
+  [[nodiscard]] const Endpoint& dialled() const { return dialled_; }
   // As the last bind() took it, in ZeroMQ's words.
   [[nodiscard]] std::string bound_endpoint() const;
   // The tcp port that the last bind() took.
@@ -126,7 +137,18 @@ class Socket {
   std::uint64_t discard_rest();
 
  private:
+  struct HostName {
+    std::string host;
+    Instant next_check{};
+    Instant dialled_at{};
+    Millis patience{1'000};  // doubles with each address, so that a slow handshake can complete
+  };
+
+  [[nodiscard]] Status dial();
+
   zmq::socket_t socket_;
+  Endpoint dialled_;
+  std::optional<HostName> name_;
   std::vector<ParentOnly> parent_only_;  // what it listens on, and the ipc paths that it dials
   int fd_ = -1;
   bool monitored_ = false;

@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "runtime/io/addresses/host_names.h"
+
 namespace waggle {
 namespace {
 
