@@ -175,6 +175,7 @@ Result<Entry> group_entry(Json call, const AgentId& agent) {
   };
   if (is_given("token"))
     return wrong(R"(a token applies to the whole group; put it next to "entries")");
+  if (is_given("as_of")) return wrong("an edit with as_of cannot be part of a group");
   // MCP tools name their operation in "action".
   if (call.find("action") != nullptr && !is_given("op")) {
     call.set("op", *call.find("action"));

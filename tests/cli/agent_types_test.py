@@ -132,6 +132,9 @@ class Types(program.Case):
         self.bee.send({"op": "group", "id": 3,
                        "entries": [{"op": "patch", "key": "plan", "patch": {}}]})
         self.assertIn("cannot be part of a group", self.bee.wait_for("error", id=3)["text"])
+        self.bee.send({"op": "group", "id": 4,
+                       "entries": [{"op": "insert", "key": "t", "at": 0, "text": "a", "as_of": 1}]})
+        self.assertIn("as_of cannot be part", self.bee.wait_for("error", id=4)["text"])
 
     def test_positions_may_be_those_of_an_earlier_state(self):
         self.done({"op": "insert", "key": "t", "at": 0, "text": "hum"})

@@ -25,7 +25,7 @@ constexpr int kProbeBackoffDivisor = 20;  // probing lengthens an outage by at m
 constexpr std::size_t kNodesPerProbe = 3;
 // Behind a load balancer the nodes' own addresses are usually unreachable, so they are asked late.
 constexpr Millis kProxyGrace{500};
-// Together with a probe, these fit between a renewal and the expiry of a claim of 5 s.
+// Together with a probe, these take about 3 s. A claim of 10 s leaves twice that after a renewal.
 constexpr Millis kPingDelay{500};
 constexpr Millis kPingPatience{1'000};
 constexpr int kPingRoundTrips = 4;
