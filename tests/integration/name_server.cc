@@ -12,8 +12,7 @@
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* hints,
                            addrinfo** found) {
   const auto real = reinterpret_cast<decltype(&getaddrinfo)>(dlsym(RTLD_NEXT, "getaddrinfo"));
-  if (name == nullptr || !std::string_view(name).ends_with(".test") ||
-      (hints != nullptr && (hints->ai_flags & AI_NUMERICHOST) != 0))
+  if (name == nullptr || !std::string_view(name).ends_with(".test"))
     return real(name, service, hints, found);
   std::ifstream addresses(name);
   while (!addresses) pause();

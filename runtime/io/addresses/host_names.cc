@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netdb.h>
 #include <pthread.h>
@@ -38,10 +39,8 @@ struct HostLookup {
   std::string failure WAGGLE_GUARDED_BY(mutex) = "the name server does not answer";
 };
 
-Result<std::vector<std::string>> resolve_host(std::string host, int flags) {
-  std::erase_if(host, [](char one) { return one == '[' || one == ']'; });
+Result<std::vector<std::string>> resolve_host(const std::string& host) {
   addrinfo hints{};
-  hints.ai_flags = flags;
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (const int error = getaddrinfo(host.c_str(), nullptr, &hints, &found))
@@ -85,7 +84,7 @@ bool start_lookup(const std::string& name, const std::shared_ptr<HostLookup>& lo
   const BlockedSignals blocked;
   try {
     std::thread([name, lookup] {
-      Result<std::vector<std::string>> addresses = resolve_host(name, 0);
+      Result<std::vector<std::string>> addresses = resolve_host(name);
       const MutexLock lock(lookup->mutex);
       if (addresses)
         lookup->addresses = *std::move(addresses);
@@ -104,7 +103,9 @@ bool start_lookup(const std::string& name, const std::shared_ptr<HostLookup>& lo
 }  // namespace
 
 bool is_ip_address(const std::string& host) {
-  return resolve_host(host, AI_NUMERICHOST).has_value();
+  in6_addr address{};
+  if (!host.starts_with('[')) return inet_pton(AF_INET, host.c_str(), &address) == 1;
+  return inet_pton(AF_INET6, host.substr(1, host.find_first_of("%]") - 1).c_str(), &address) == 1;
 }
 
 std::vector<std::string> addresses_of(const std::string& name) {
