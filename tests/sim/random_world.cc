@@ -338,7 +338,12 @@ std::int64_t heal_and_check(World& world, const std::function<bool()>& stop) {
   const std::int64_t healed = world.now();
   const std::int64_t bound = healed + world.plan().heal_millis;
   std::string restless = "never looked";
+  int schedules = world.plan().settings ? 2 : 0;
   while (!stop() && world.now() < bound && !restless.empty()) {
+    // A schedule goes on writing after the workload, and paced subscriptions may never catch up.
+    if (schedules > 0 && world.now() > (healed + bound) / 2 && world.client().idle())
+      world.write_by_client(
+          {{Key(fmt::format("{}s{}", kScheduleKeys, --schedules)), {}, DeleteOp{}, {}}});
     const std::int64_t look = world.now() + 250;
     while (!stop() && world.step(look)) {
     }
