@@ -1,6 +1,7 @@
 #include "tests/sim/output_hash.h"
 
 #include <functional>
+#include <map>
 #include <string>
 #include <variant>
 
@@ -14,7 +15,6 @@ template <typename AnyRow>
 void append_row_fields(const AnyRow& row, std::string& bytes) {
   if constexpr (requires { encode_stored(row); }) bytes += encode_stored(row);
   if constexpr (requires { row.key.value(); }) bytes += row.key.value();
-  if constexpr (requires { row.table; }) bytes += row.key + row.value;
   if constexpr (requires { row.agent; }) bytes += row.agent.value();
   if constexpr (requires { row.id; }) bytes += std::to_string(row.id.value());
   if constexpr (requires { row.seq; }) bytes += std::to_string(row.seq.value());
@@ -41,10 +41,17 @@ std::uint64_t output_hash(const Send& send) {
 
 std::uint64_t output_hash(const Batch& batch) {
   std::string bytes;
+  // A batch is atomic, so only the last value of a side table's row counts.
+  std::map<std::string, std::string> side_rows;
   for (const Row& row : batch.rows) {
+    if (const auto* aux = std::get_if<AuxRow>(&row)) {
+      side_rows[static_cast<char>(aux->table) + aux->key] = aux->value;
+      continue;
+    }
     bytes += std::to_string(row.index());
     std::visit([&](const auto& typed) { append_row_fields(typed, bytes); }, row);
   }
+  for (const auto& [key, value] : side_rows) bytes += key + value;
   return std::hash<std::string>{}(bytes);
 }
 
