@@ -65,7 +65,7 @@ for (const seed of [1, 2, 3])
     let typed = 0;
     const fresh = () => String.fromCodePoint((random(2) ? 0x4e00 : 0x20000) + typed++);
     for (const number of screens.keys()) {
-      const onChange = ({ edits }) => (screens[number] = applied(screens[number], edits));
+      const onChange = ({ value }) => (screens[number] = value);
       texts.push((await open(swarm, `typist${number}`, { onChange }))[0]);
     }
     swarm.latency = 3;
@@ -190,14 +190,13 @@ await scenario("denied edits are reported and undone, and later ones work", asyn
 await scenario("a full swarm is reported, and takes the edits once it has room", async (swarm) => {
   swarm.config = '[limits]\nstate_bytes_max = "64KiB"\n';
   await swarm.restart();
-  const delays = [];
-  const onError = (error) => delays.push(error);
-  const [text] = await open(swarm, "ada", { onError }, { timeout: "1s" });
+  const [text, ada] = await open(swarm, "ada", {}, { timeout: "1s" });
+  const links = ada.events("link");
   await swarm.client().put("padding", "x".repeat(100_000));
   for (const letter of "abc") text.insert(text.value.length, letter);
-  await until(() => delays.length > 0 && swarm.count("get") > 0); // the edit has timed out
+  for await (const link of links) if (link.writes_delayed) break;
+  await until(() => swarm.count("get") > 0); // the edit has timed out
   await swarm.client().delete("padding");
   await text.saved();
-  assert(delays.every((error) => error instanceof waggle.Overloaded));
   assert.equal(await swarm.client().get("notes"), "abc");
 });

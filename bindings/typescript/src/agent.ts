@@ -525,8 +525,6 @@ export class Agent extends Client {
     this.emit(event);
     this.holdings.onEvent(event);
     if (event.event === "membership_lost") this.holdings.onMembershipLost(event.text);
-    if (event.event === "link" && event.writes_delayed)
-      for (const one of this.texts.values()) one.noteDelay(String(text));
     if (event.event === "link")
       this.setOutage(
         "coordinator",

@@ -7,13 +7,20 @@
 
 import { backOff, ignore, pause, Scope } from "./cancellation.js";
 import { parseCursor, type Position } from "./cursors.js";
-import { isTemporary, Overloaded, Rejected, Timeout, type WaggleError } from "./errors.js";
+import { isTemporary, Rejected, Timeout, type WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
 import { type JsonObject, wellFormed } from "./json.js";
 import type { LocalCopy } from "./local_copy.js";
 import { ownerOf, type Session } from "./membership.js";
 import { type Step, TextDraft } from "./text_draft.js";
-import { commonSuffix, editsBetween, moveIndex, splitsPair, type TextEdit } from "./text_edits.js";
+import {
+  commonSuffix,
+  editBetween,
+  editsBetween,
+  moveIndex,
+  splitsPair,
+  type TextEdit,
+} from "./text_edits.js";
 import { uniqueId } from "./unique_id.js";
 import { valueOf } from "./values.js";
 
@@ -21,8 +28,6 @@ const REREAD_INTERVAL = 500;
 
 export interface TextChange {
   value: string;
-  /** Applying them in this order turns the previous value into `value`. */
-  edits: TextEdit[];
   /** Returns the new place of an index of the previous value, such as a caret. */
   move: (index: number) => number;
 }
@@ -30,10 +35,7 @@ export interface TextChange {
 export interface SharedTextOptions {
   /** Called when others' edits or a refusal have changed the value. Own edits do not call it. */
   onChange?: (change: TextChange) => void;
-  /**
-   * Receives the reason when an edit is refused and undone, or Overloaded when the swarm delays it.
-   * The default is the agent's onError.
-   */
+  /** Receives the reason when an edit is refused and undone. The default is the agent's onError. */
   onError?: (error: unknown) => void;
 }
 
@@ -98,18 +100,18 @@ export class SharedText {
   }
 
   insert(index: number, text: string): void {
-    this.edit([{ index, count: 0, text }]);
+    this.edit({ index, count: 0, text });
   }
 
   erase(index: number, count = 1): void {
-    this.edit([{ index, count, text: "" }]);
+    this.edit({ index, count, text: "" });
   }
 
-  /** Makes the edits that lead to `value`. `caret` tells which of several equal letters is new. */
+  /** Replaces the one range that differs. `caret` tells which of several equal letters is new. */
   set(value: string, caret = value.length): void {
     const old = this.value;
     const kept = commonSuffix(old, value.slice(caret));
-    this.edit(editsBetween(old.slice(0, old.length - kept), value.slice(0, value.length - kept)));
+    this.edit(editBetween(old.slice(0, old.length - kept), value.slice(0, value.length - kept)));
   }
 
   /** Waits until all edits are stored, however long an outage lasts. Throws if one is refused. */
@@ -149,26 +151,17 @@ export class SharedText {
     for (const step of this.draft.takeSteps()) this.replies.add(this.send(step, this.author));
   }
 
-  /** The agent calls this when the swarm defers its writes, for example because it is full. */
-  noteDelay(reason: string): void {
-    if (this.sending) this.report(new Overloaded(reason));
-  }
-
-  private edit(edits: TextEdit[]): void {
+  private edit({ index, count, text }: TextEdit): void {
     this.owner.closed.throwIfAborted();
     if (!this.isOpen) throw new Rejected(`the shared text '${this.key}' is closed`);
     const { value } = this;
     const isIndex = (at: number) =>
       Number.isInteger(at) && at >= 0 && at <= value.length && !splitsPair(value, at);
-    for (const { index, count, text } of edits) {
-      if (!isIndex(index) || !isIndex(index + count) || count < 0)
-        throw new Rejected(
-          `${index} to ${index + count} is outside the text, or splits a character`,
-        );
-      if (typeof text !== "string" || wellFormed(text) !== text)
-        throw new Rejected("expected a string without half of a surrogate pair");
-    }
-    for (const edit of edits) this.draft.edit(edit);
+    if (!isIndex(index) || !isIndex(index + count) || count < 0)
+      throw new Rejected(`${index} to ${index + count} is outside the text, or splits a character`);
+    if (typeof text !== "string" || wellFormed(text) !== text)
+      throw new Rejected("expected a string without half of a surrogate pair");
+    this.draft.edit({ index, count, text });
     if (this.draft.hasEdits) (this.sending ??= this.sendAll()).catch(ignore);
   }
 
@@ -293,7 +286,7 @@ export class SharedText {
     if (value === before) return;
     const edits = editsBetween(before, value);
     const move = (index: number) => moveIndex(index, edits);
-    const notify = async () => this.options.onChange?.({ value, edits, move });
+    const notify = async () => this.options.onChange?.({ value, move });
     notify().catch(this.owner.report);
   }
 

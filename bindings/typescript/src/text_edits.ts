@@ -15,16 +15,20 @@ export function splitsPair(text: string, index: number): boolean {
   return (text.codePointAt(index - 1) ?? 0) > 0xffff;
 }
 
-function commonPrefix(a: string, b: string): number {
-  let length = 0;
-  while (length < a.length && a[length] === b[length]) length++;
-  return splitsPair(a, length) ? length - 1 : length;
-}
-
 export function commonSuffix(a: string, b: string): number {
   let length = 0;
   while (length < a.length && a.at(-1 - length) === b.at(-1 - length)) length++;
   return splitsPair(a, a.length - length) ? length - 1 : length;
+}
+
+/** The one edit that covers all differences. */
+export function editBetween(before: string, after: string): TextEdit {
+  let index = 0;
+  while (index < before.length && before[index] === after[index]) index++;
+  if (splitsPair(before, index)) index--;
+  const suffix = commonSuffix(before.slice(index), after.slice(index));
+  const text = after.slice(index, after.length - suffix);
+  return { index, count: before.length - suffix - index, text };
 }
 
 /** Returns where a long piece of `a` starts in both texts. */
@@ -51,10 +55,8 @@ export function editsBetween(before: string, after: string): TextEdit[] {
   const parts = [{ offset: 0, from: before, to: after }];
   for (let part; (part = parts.pop());) {
     const { offset, from, to } = part;
-    const prefix = commonPrefix(from, to);
-    const suffix = commonSuffix(from.slice(prefix), to.slice(prefix));
-    const a = from.slice(prefix, from.length - suffix);
-    const b = to.slice(prefix, to.length - suffix);
+    const { index: prefix, count, text: b } = editBetween(from, to);
+    const a = from.slice(prefix, prefix + count);
     const index = offset + prefix;
     const anchor = findAnchor(a, b);
     if (anchor) {
@@ -62,7 +64,7 @@ export function editsBetween(before: string, after: string): TextEdit[] {
       parts.push({ offset: index, from: a.slice(0, inA), to: b.slice(0, inB) });
       parts.push({ offset: index + inA, from: a.slice(inA), to: b.slice(inB) });
     } else if (a || b) {
-      edits.push({ index, count: a.length, text: b });
+      edits.push({ index, count, text: b });
     }
   }
   return edits;
