@@ -25,7 +25,7 @@ import { LocalCopy } from "./local_copy.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
-import { type Quota, runAtPageEnd } from "./page_end.js";
+import { runAtPageEnd } from "./page_end.js";
 import { writesOf } from "./received_versions.js";
 import { SharedText, type SharedTextOptions, type TextOwner } from "./shared_text.js";
 import { Supervisor } from "./supervisor.js";
@@ -347,19 +347,21 @@ export class Agent extends Client {
   }
 
   /**
-   * A request to leave could overtake the writes, so it is made only if the page lives to see their
-   * replies. The claims are released behind them instead.
+   * A page that is closed or reloaded frees its name and claims. A request to leave could overtake
+   * pending writes, so the claims are then released behind them, and OpenWrites sends them all.
    */
-  protected override sendLast(quota: Quota): string[] {
+  private leavePage(): void {
     for (const text of this.texts.values()) text.sendQueued();
-    const tasks = [...this.openTasks].map(
-      ([pattern, { grant }]) => [pattern, grant.token] as const,
-    );
-    for (const [pattern, token] of [...Object.entries(this.claims.tokens()), ...tasks])
+    const tasks = [...this.openTasks.values()];
+    if (this.openWrites.isEmpty) {
+      void this.returnTasks(tasks, {}); // may arrive after the membership ends
+      return void this.membership.leave();
+    }
+    const claims = this.claims.tokens();
+    for (const { grant } of tasks) claims[grant.pattern] = grant.token;
+    for (const [pattern, token] of Object.entries(claims))
       this.calls.run("claim_release", { pattern, token }).catch(ignore);
     void this.calls.settled().then(() => this.membership.leave());
-    const sent = super.sendLast(quota);
-    return this.outages.server ? [] : sent;
   }
 
   private async leave(): Promise<void> {
@@ -392,13 +394,7 @@ export class Agent extends Client {
     await this.membership.start();
     const { onProposal } = this.options;
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
-    // A page that is closed or reloaded frees its name and claims at once.
-    const leave = () => {
-      if (!this.openWrites.isEmpty) return; // see sendLast()
-      void this.returnTasks([...this.openTasks.values()], {}); // may arrive after the membership ends
-      void this.membership.leave();
-    };
-    onAbort(closed, runAtPageEnd(leave));
+    onAbort(closed, runAtPageEnd(this.leavePage.bind(this)));
   }
 
   private textOwner(key: string): TextOwner {

@@ -12,7 +12,6 @@ import type { JsonObject } from "./json.js";
 import { blobOf, bytesOf, loadValue, streamOf } from "./large_values.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
 import { OpenWrites } from "./open_writes.js";
-import type { Quota } from "./page_end.js";
 import { PrivacyGuard } from "./privacy_guard.js";
 import type { Basis } from "./received_versions.js";
 import { type ByteSource, Uploads } from "./uploads.js";
@@ -75,7 +74,7 @@ export class Client extends Operations {
     super();
     this.connection = new Connection(options);
     this.calls = new ClientCalls(this.connection);
-    this.openWrites = new OpenWrites(this.connection.report, (quota) => this.sendLast(quota));
+    this.openWrites = new OpenWrites(this.connection.report, (quota) => this.calls.sendLast(quota));
     this.uploads = new Uploads(this.connection);
   }
 
@@ -253,11 +252,6 @@ export class Client extends Operations {
   /** Calls close() at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  /** The page is closing with pending writes. */
-  protected sendLast(quota: Quota): string[] {
-    return this.calls.sendLast(quota);
   }
 
   private withBasis(

@@ -154,7 +154,7 @@ export class Membership {
     const { body, names } = this.outbox.sendAll(quota);
     const request = { ...batchOf(session, body), keepalive: true };
     session.server.exchange(request, session.ended).catch(ignore);
-    return names;
+    return this.trouble ? [] : names;
   }
 
   /** If this fails, the server ends the membership after its time to live. */

@@ -17,7 +17,7 @@ function isVisible(): boolean {
 
 function end(): void {
   const quota = { bytes: KEEPALIVE_BYTES };
-  for (const action of [...actions]) action(quota);
+  for (const action of actions) action(quota); // including those that an action adds
   hasEnded = true;
 }
 
