@@ -86,6 +86,22 @@ await scenario(
 );
 
 await scenario(
+  "both halves of a replacement are sent",
+  async (swarm) => {
+    await swarm.client().append("notes", { text: "old" });
+    const page = await openTab(swarm);
+    await page.evaluate(async () => void (window.notes = await window.agent.sharedText("notes")));
+    const held = swarm.delay("insert");
+    await page.evaluate(() => window.notes.set("new"));
+    await held;
+    await page.reload();
+    await stored(swarm, "notes", "new");
+    assert.equal(await errorsOf(page), "");
+  },
+  flags,
+);
+
+await scenario(
   "what cannot be sent is reported",
   async (swarm) => {
     const page = await openTab(swarm);

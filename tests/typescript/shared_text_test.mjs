@@ -187,6 +187,19 @@ await scenario("denied edits are reported and undone, and later ones work", asyn
   assert.equal(await bob.get("notes"), "hello!");
 });
 
+await scenario("a refused replacement keeps the old text", async (swarm) => {
+  const [text] = await open(swarm, "ada");
+  text.set("hello world");
+  await text.saved();
+  text.set("x".repeat(1_100_000));
+  await assert.rejects(text.saved(), waggle.Rejected);
+  assert.equal(swarm.errors.splice(0).length, 1);
+  assert.deepEqual([text.value, await swarm.client().get("notes")], ["hello world", "hello world"]);
+  text.set("hello bees");
+  await text.saved();
+  assert.equal(await swarm.client().get("notes"), "hello bees");
+});
+
 await scenario("a full swarm is reported, and takes the edits once it has room", async (swarm) => {
   swarm.config = '[limits]\nstate_bytes_max = "64KiB"\n';
   await swarm.restart();

@@ -351,7 +351,7 @@ export class Agent extends Client {
    * pending writes, so the claims are then released behind them, and OpenWrites sends them all.
    */
   private leavePage(): void {
-    for (const text of this.texts.values()) text.sendQueued();
+    for (const text of this.texts.values()) text.sendQueued(true);
     const tasks = [...this.openTasks.values()];
     if (this.openWrites.isEmpty) {
       void this.returnTasks(tasks, {}); // may arrive after the membership ends

@@ -141,14 +141,14 @@ export class SharedText {
     this.isOpen = true;
   }
 
-  /** The agent calls this when the page closes, because no reply can be awaited then. */
-  sendQueued(): void {
+  /** The agent calls this with `isLast` when the page closes, because no reply can be awaited. */
+  sendQueued(isLast = false): void {
     if (this.failures.length > 0 || !this.draft.hasEdits) return;
     // The server accepts only a revision that it has told this membership about.
     if (!this.author)
       this.owner.read("list", { glob: this.key, limit: 1, keys_only: true }).catch(ignore);
     this.author ??= this.owner.session();
-    for (const step of this.draft.takeSteps()) this.replies.add(this.send(step, this.author));
+    for (const step of this.draft.takeSteps(isLast)) this.replies.add(this.send(step, this.author));
   }
 
   private edit({ index, count, text }: TextEdit): void {

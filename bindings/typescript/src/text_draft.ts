@@ -37,9 +37,11 @@ export class TextDraft {
 
   /**
    * Returns the queued edits, which then count as sent. They run from the end of the text to its
-   * start, so each position is right even if the server refuses another of them.
+   * start, so each position is right even if the server refuses another of them. Unless this
+   * `isLast`, text that is replaced stays until the server has accepted its replacement.
    */
-  takeSteps(): Step[] {
+  takeSteps(isLast: boolean): Step[] {
+    const held = isLast ? [] : this.replacedBy((span) => !isConfirmed(span));
     const steps: Step[] = [];
     let at = 0; // in the text with all edits that were sent before
     for (const span of this.spans) {
@@ -47,7 +49,8 @@ export class TextDraft {
         steps.push((span.insert = { op: "insert", at, text: span.text }));
       } else if (!span.erase || span.erase === "queued") {
         const count = [...span.text].length;
-        if (span.erase) steps.push((span.erase = { op: "erase", at, count }));
+        if (span.erase && !held.includes(span))
+          steps.push((span.erase = { op: "erase", at, count }));
         at += count;
       }
     }
@@ -56,6 +59,8 @@ export class TextDraft {
 
   /** Takes what has become of a step that was sent. */
   settle(step: Step, fate: "applied" | "refused" | "queued"): void {
+    if (fate === "refused")
+      for (const span of this.replacedBy(({ insert }) => insert === step)) span.erase = undefined;
     const removes = fate === (step.op === "insert" ? "refused" : "applied");
     for (const span of this.spans.filter((one) => one[step.op] === step)) {
       span[step.op] = fate === "queued" ? fate : undefined;
@@ -74,6 +79,15 @@ export class TextDraft {
       this.spans.splice(end, 0, { text });
     }
     this.tidy();
+  }
+
+  /** The queued erases directly before those inserts. Only a replacement inserts after an erase. */
+  private replacedBy(isInsert: (span: Span) => boolean): Span[] {
+    let isReplaced = false;
+    return [...this.spans].reverse().filter((span) => {
+      if (span.erase !== "queued") isReplaced = isInsert(span);
+      return isReplaced && span.erase === "queued";
+    });
   }
 
   private join(counts: (span: Span) => boolean): string {
