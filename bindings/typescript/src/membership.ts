@@ -76,6 +76,7 @@ export class Membership {
   keepsFailing = false;
   /** The next request waits for this, to collect more calls. */
   heldUntil: Promise<void> | undefined;
+  private isUnreachable = false; // as the owner was told
   private unansweredSince = Infinity;
   private readonly outbox = new Outbox();
   readonly writes = new AcknowledgedWrites();
@@ -154,7 +155,7 @@ export class Membership {
     const { body, names } = this.outbox.sendAll(quota);
     const request = { ...batchOf(session, body), keepalive: true };
     session.server.exchange(request, session.ended).catch(ignore);
-    return this.trouble ? [] : names;
+    return this.isUnreachable ? [] : names;
   }
 
   /** If this fails, the server ends the membership after its time to live. */
@@ -210,7 +211,7 @@ export class Membership {
       try {
         await this.step();
         this.trouble = this.joinRequests = undefined;
-        this.keepsFailing = false;
+        this.keepsFailing = this.isUnreachable = false;
         this.owner.onReachability(undefined);
         return;
       } catch (error) {
@@ -219,8 +220,8 @@ export class Membership {
       }
       this.keepsFailing = noteFailure();
       // A single quick failure may be no more than an idle connection that was closed.
-      if (failures > 1 || performance.now() - triedSince >= servers.patience)
-        this.owner.onReachability(this.trouble);
+      this.isUnreachable = failures > 1 || performance.now() - triedSince >= servers.patience;
+      if (this.isUnreachable) this.owner.onReachability(this.trouble);
       // Only the server that may have got a request recognizes its repeat.
       const inDoubt = this.trouble instanceof Timeout || this.trouble.reply.in_progress;
       if (!inDoubt || performance.now() - triedSince >= 2 * servers.patience)
