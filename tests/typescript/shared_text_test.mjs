@@ -187,6 +187,46 @@ await scenario("denied edits are reported and undone, and later ones work", asyn
   assert.equal(await bob.get("notes"), "hello!");
 });
 
+await scenario("others' edits appear while own ones are pending", async (swarm) => {
+  const [text] = await open(swarm, "ada");
+  text.set("A\nB");
+  assert(text.pending);
+  await text.saved();
+  assert(!text.pending);
+  // Each batch is held until the next letter is queued, so the typist never pauses.
+  let held = swarm.delay("insert");
+  text.insert(3, "x");
+  const [other] = await open(swarm, "bob");
+  for (let batch = 0; batch < 3; batch++) {
+    const deliver = await held;
+    if (batch === 0) await (other.insert(1, "HELLO"), other.saved());
+    text.insert(text.value.length, "x");
+    held = swarm.delay("insert");
+    await deliver();
+  }
+  const deliver = await held;
+  assert.equal(text.value, "AHELLO\nBxxxx");
+  await deliver();
+  await text.saved();
+  assert.equal(await swarm.client().get("notes"), text.value);
+});
+
+await scenario("queued edits in repeated text are left for the server to place", async (swarm) => {
+  const [other] = await open(swarm, "bob");
+  other.set("none\nnone\n");
+  await other.saved();
+  const [text] = await open(swarm, "ada");
+  const held = swarm.delay("insert");
+  text.insert(0, ">");
+  text.insert(8, "!");
+  const deliver = await held;
+  other.insert(5, "none\n");
+  await other.saved();
+  await deliver();
+  await text.saved();
+  assert.equal(await swarm.client().get("notes"), ">none\nnone\nno!ne\n");
+});
+
 await scenario("a refused replacement keeps the old text", async (swarm) => {
   const [text] = await open(swarm, "ada");
   text.set("hello world");

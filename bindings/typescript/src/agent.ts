@@ -141,6 +141,8 @@ export class Agent extends Client {
       closed,
       runAtExit(() => {
         for (const kind of ["offer", "claim"] as const) agent.reportLeft(kind, report);
+        for (const { key, pending } of agent.texts.values())
+          if (pending) report(new WaggleError(`the program exited with unsaved edits of '${key}'`));
       }),
     );
     return agent;

@@ -1,9 +1,9 @@
 // A text that several people edit at once.
 //
 // With `as_of`, the server reads a position in that revision plus all edits of this membership. The
-// draft is exactly that text, so the server places each edit. To keep it so, the draft takes a newer
-// revision only while it has no edits, and a batch of edits waits for the replies to the last one.
-// Only when that view is lost, as in a restart, are queued edits placed by comparing texts.
+// draft is exactly that text, so the server places each edit. A batch of edits waits for the replies
+// to the last one. Between batches the draft takes a newer revision, unless comparing the texts
+// leaves the place of a queued edit in doubt. Only a lost view, as in a restart, forces a guess.
 
 import { backOff, ignore, pause, Scope } from "./cancellation.js";
 import { parseCursor, type Position } from "./cursors.js";
@@ -61,6 +61,10 @@ interface Failure {
   error: WaggleError;
 }
 
+function textOf(record: JsonObject | undefined): string {
+  return record?.type === "shared-text" ? String(valueOf(record)) : "";
+}
+
 /** The server cannot reconstruct the text that the position refers to. */
 function hasLostBase(error: WaggleError): boolean {
   return error.reason === "base_lost" || /^as_of |^an earlier write to /.test(error.message);
@@ -97,6 +101,11 @@ export class SharedText {
   /** The text with all own edits. */
   get value(): string {
     return this.draft.value;
+  }
+
+  /** True while an own edit is not stored. */
+  get pending(): boolean {
+    return this.draft.hasEdits;
   }
 
   insert(index: number, text: string): void {
@@ -173,6 +182,7 @@ export class SharedText {
       this.replies.clear();
       failures = this.failures.length > 0 ? failures + 1 : 0;
       if (failures > 0) await this.owner.track(this.recover(failures));
+      else if (this.draft.hasEdits) await this.reread(); // the copy may never catch up with a typist
     }
     this.sending = undefined;
     if (this.draft.hasEdits)
@@ -254,25 +264,31 @@ export class SharedText {
     if (!this.isOpen || this.lifetime.aborted || this.sending || this.isRereading) return;
     const { cursor } = this.copy;
     const { epoch, revision } = parseCursor(cursor);
-    if (epoch !== this.base.epoch) void this.reread();
+    if (epoch !== this.base.epoch) void this.followNewEpoch();
     else if (revision >= this.confirmed)
       this.update(() => this.rebase(this.copy.getRecord(this.key), cursor));
   }
 
   /** The revisions of two epochs do not tell whether the copy has this agent's edits. A read has. */
-  private async reread(): Promise<void> {
+  private async followNewEpoch(): Promise<void> {
     this.isRereading = true;
-    const { confirmed } = this;
-    const record = await this.owner.read("get", { key: this.key }).catch(ignore);
-    if (record && !this.sending && confirmed === this.confirmed)
-      this.update(() => this.rebase(record, String(record.cursor)));
+    await this.reread();
     await pause(REREAD_INTERVAL, this.lifetime);
     this.isRereading = false;
     this.takeCopy();
   }
 
+  private async reread(): Promise<void> {
+    const { confirmed } = this;
+    const record = await this.owner.read("get", { key: this.key }).catch(ignore);
+    const hasAllSent =
+      confirmed === this.confirmed && this.replies.size + this.failures.length === 0;
+    if (record && hasAllSent && this.draft.canRebase(textOf(record)))
+      this.update(() => this.rebase(record, String(record.cursor)));
+  }
+
   private rebase(record: JsonObject | undefined, cursor: string): void {
-    this.draft.rebase(record?.type === "shared-text" ? String(valueOf(record)) : "");
+    this.draft.rebase(textOf(record));
     this.base = parseCursor(cursor);
     this.confirmed = this.base.revision;
     this.author = undefined;

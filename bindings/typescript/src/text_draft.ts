@@ -1,6 +1,6 @@
 // A shared text with the edits that the server has not confirmed. It does no I/O.
 
-import { editsBetween, type TextEdit } from "./text_edits.js";
+import { commonSuffix, editsBetween, type TextEdit } from "./text_edits.js";
 
 /** An operation with its arguments. `at` and `count` are in Unicode scalar values. */
 export type Step =
@@ -15,6 +15,7 @@ interface Span {
 
 const isShown = (span: Span) => !span.erase;
 const isConfirmed = (span: Span) => !span.insert;
+const isEdited = (span: Span) => span.insert || span.erase;
 
 export class TextDraft {
   private spans: Span[] = [];
@@ -24,7 +25,7 @@ export class TextDraft {
   }
 
   get hasEdits(): boolean {
-    return this.spans.some(({ insert, erase }) => insert || erase);
+    return this.spans.some(isEdited);
   }
 
   edit({ index, count, text }: TextEdit): void {
@@ -67,6 +68,22 @@ export class TextDraft {
       if (removes) span.text = "";
     }
     this.tidy();
+  }
+
+  /** Whether comparing with a newer text leaves no doubt about the place of any queued edit. */
+  canRebase(newer: string): boolean {
+    const old = this.join(isConfirmed);
+    return editsBetween(old, newer, false).every(({ index, count, text }) => {
+      // Repeated text may have been changed further left, with the same result.
+      const slide = commonSuffix(old.slice(0, index + count), old.slice(0, index) + text);
+      const [from, to] = [index - slide, index + count + Math.sign(slide)];
+      let end = 0;
+      return this.spans.every((span) => {
+        const start = end;
+        if (isConfirmed(span)) end += span.text.length;
+        return !isEdited(span) || end <= from || start >= to;
+      });
+    });
   }
 
   /** Moves the queued edits onto a newer text, which has all confirmed ones. None may be in flight. */

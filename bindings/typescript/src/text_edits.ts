@@ -32,7 +32,7 @@ export function editBetween(before: string, after: string): TextEdit {
 }
 
 /** Returns where a long piece of `a` starts in both texts. */
-function findAnchor(a: string, b: string): [number, number] | undefined {
+function findAnchor(a: string, b: string, mustBeUnique: boolean): [number, number] | undefined {
   const shorter = Math.min(a.length, b.length);
   const least = Math.max(Math.min(ANCHOR_MIN, shorter / PROBES_MAX), 1);
   for (let length = shorter; length >= least; length >>= 1) {
@@ -40,6 +40,8 @@ function findAnchor(a: string, b: string): [number, number] | undefined {
     for (let at = 0; at + length <= a.length; at += stride) {
       const start = splitsPair(a, at) ? at - 1 : at;
       const piece = a.slice(start, splitsPair(a, at + length) ? at + length + 1 : at + length);
+      const repeatsIn = (text: string) => text.indexOf(piece) !== text.lastIndexOf(piece);
+      if (mustBeUnique && (repeatsIn(a) || repeatsIn(b))) continue;
       const [nearest] = [b.indexOf(piece, start), b.lastIndexOf(piece, start)]
         .filter((found) => found >= 0)
         .sort((one, other) => Math.abs(one - start) - Math.abs(other - start));
@@ -49,8 +51,11 @@ function findAnchor(a: string, b: string): [number, number] | undefined {
   return undefined;
 }
 
-/** The edits that turn `before` into `after`, from the last to the first, so none moves the next. */
-export function editsBetween(before: string, after: string): TextEdit[] {
+/**
+ * The edits that turn `before` into `after`, from the last to the first, so none moves the next.
+ * Without `mayGuess`, one edit covers all changes in a stretch of repeated text.
+ */
+export function editsBetween(before: string, after: string, mayGuess = true): TextEdit[] {
   const edits: TextEdit[] = [];
   const parts = [{ offset: 0, from: before, to: after }];
   for (let part; (part = parts.pop());) {
@@ -58,7 +63,7 @@ export function editsBetween(before: string, after: string): TextEdit[] {
     const { index: prefix, count, text: b } = editBetween(from, to);
     const a = from.slice(prefix, prefix + count);
     const index = offset + prefix;
-    const anchor = findAnchor(a, b);
+    const anchor = findAnchor(a, b, true) ?? (mayGuess && findAnchor(a, b, false));
     if (anchor) {
       const [inA, inB] = anchor;
       parts.push({ offset: index, from: a.slice(0, inA), to: b.slice(0, inB) });
