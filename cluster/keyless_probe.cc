@@ -43,17 +43,17 @@ bool all_answer_without_key(const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
     const Result<Endpoint> node = parse_dial(address);
     if (!node || node->kind != Endpoint::Kind::kTcp) return false;
-    Result<Socket> socket = Socket::open(
-        context, zmq::socket_type::dealer,
-        {.frame_bytes_max = kMaxKeylessReplyBytes, .ipv6 = node->host.starts_with('[')});
+    Result<Socket> socket =
+        Socket::open(context, zmq::socket_type::dealer, {.frame_bytes_max = kMaxKeylessReplyBytes});
     if (!socket) return false;
     socket->set(zmq::sockopt::linger, 0);
     if (!socket->connect(*node)) return false;
     waiting.push_back({std::move(*socket)});
   }
-  const Instant deadline = monotonic_now() + kKeylessTimeout;
-  while (!waiting.empty() && monotonic_now() < deadline) {
+  const Instant began = monotonic_now();
+  while (!waiting.empty() && monotonic_now() < began + kKeylessTimeout) {
     sleep_for(kKeylessPoll, {});
+    for (KeylessProbe& probe : waiting) probe.socket.check_name(monotonic_now(), began);
     waiting.remove_if(exchange_heartbeat);
   }
   return waiting.empty();

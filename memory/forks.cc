@@ -49,9 +49,15 @@ Status check_can_open_store(const std::string& directory) {
                 "start a new program, as multiprocessing's 'spawn' method does");
 }
 
-void exit_now(int status) {
+void flush_standard_streams() {
   std::cout.flush();
   std::clog.flush();
+  std::wcout.flush();
+  std::wclog.flush();
+}
+
+void exit_now(int status) {
+  flush_standard_streams();
   (void)std::fflush(nullptr);
   _exit(status);
 }

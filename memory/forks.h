@@ -26,7 +26,8 @@ void note_store_threads();
 // Fails in such a child, unless `directory` is empty.
 [[nodiscard]] Status check_can_open_store(const std::string& directory);
 
-// Flushes the standard streams, and ends the process without further handlers or destructors.
+void flush_standard_streams();
+// Does that, and ends the process without further handlers or destructors.
 [[noreturn]] void exit_now(int status);
 
 }  // namespace waggle

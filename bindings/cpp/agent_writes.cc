@@ -32,14 +32,14 @@ Result<std::vector<Entry>> entries_made(
 }  // namespace
 
 Result<WriteCommand> SwarmAgent::Parts::prepare_write(const WriteGroup& group) {
-  if (Status safe = unloaded.admit({}, group); !safe)
-    return std::unexpected(std::move(safe.error()));
   std::shared_ptr<WriteStart> start;
   Result<std::vector<Entry>> entries = entries_of(group, [&](const Key& key, ValueSource source) {
     if (!start) desk->announce(start = start_write(group.parts().entries));
     return runtime->store_value(key, std::move(source), kUploadSilence.count());
   });
   if (!entries) return std::unexpected(std::move(entries.error()));
+  if (Status safe = unloaded.admit({}, group); !safe)
+    return std::unexpected(std::move(safe.error()));
   return WriteCommand{.request = {}, .entries = *std::move(entries), .start = std::move(start)};
 }
 

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "bindings/cpp/convert.h"
-#include "protocol/detached.h"
 
 namespace waggle {
 namespace {
@@ -44,14 +43,15 @@ Status UnloadedValues::admit(const std::string& swarm, const WriteGroup& group) 
   if (keys_.empty()) return {};
   const WriteGroup::Parts& parts = group.parts();
   for (const Entry& entry : parts.entries)
-    if (std::holds_alternative<PutOp>(entry.op) && !is_large_put(entry.op) &&
-        !parts.streams.contains(entry.key) && keys_.contains({swarm, entry.key.value()}))
+    if (std::holds_alternative<PutOp>(entry.op) && !parts.streams.contains(entry.key) &&
+        keys_.contains({swarm, entry.key.value()}))
       return failed(
           Code::kRejected,
           fmt::format("'{}' holds a large value whose bytes the last read did not return; "
                       "read it with get_stream(), or replace it with put_stream()",
                       entry.key.value()));
-  for (const Entry& entry : parts.entries) keys_.erase({swarm, entry.key.value()});
+  for (const Entry& entry : parts.entries)
+    if (is_one_of<PutOp, DeleteOp>(entry.op)) keys_.erase({swarm, entry.key.value()});
   return {};
 }
 

@@ -26,8 +26,8 @@ class UnloadedValues {
   [[nodiscard]] StateItem load(const std::string& swarm, StateItem item,
                                const std::function<Expected<StateItem>(std::ostream&)>& get_stream);
   void forget(const std::string& swarm, const std::string& key);
-  // Refuses a small put to a key whose last read returned no bytes. Any other write replaces that
-  // key on purpose.
+  // Refuses a put to a key whose last read returned no bytes. A stream or a deletion
+  // replaces that key on purpose. Call it after the streams have been read.
   [[nodiscard]] Status admit(const std::string& swarm, const WriteGroup& group);
 
  private:

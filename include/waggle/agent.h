@@ -371,7 +371,8 @@ class SwarmAgent {
   // the first state arrives, it waits unless this agent wrote the key. Failures: kTimeout.
   // For a value of more than 1 MiB, the item has a `stub`, and get() downloads its `bytes`. If it
   // has more than 64 MiB or cannot be downloaded, `bytes` stays empty. Until the key has been read
-  // whole or replaced, a put of up to 1 MiB to it then fails with kRejected.
+  // whole or replaced, a put other than put_stream() then fails with kRejected. A download can wait
+  // for `timeout` in an outage, so use list() if you need only the size and hash.
   [[nodiscard]] Expected<StateItem> get(
       std::string_view key, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));

@@ -99,6 +99,7 @@ int wait_for_signal() {
 
 int main(int /*count*/, char** arguments) {
   const std::string ending = arguments[1];
+  std::ios::sync_with_stdio(false);
   open_all(ending);
   if (ending == "fork") return exit_in_child();
   if (ending == "sigwait") return wait_for_signal();

@@ -95,14 +95,18 @@ BOOST_AUTO_TEST_CASE(a_read_modify_write_keeps_a_large_value) {
 }
 
 BOOST_AUTO_TEST_CASE(a_large_value_that_a_read_could_not_load_is_not_replaced_by_mistake) {
+  const TempDirectory directory;
   auto hive = serve();
-  const auto ada = join(member(*hive, "ada"));
+  const auto ada = join(with_data(member(*hive, "ada"), directory));
   const WriteResult put = committed(hive->put_state("bees", "k", large_bytes()));
   take(ada->list("k", put.revision));
   hive.reset();
   const StateItem offline = take(ada->get("k", 0, std::chrono::milliseconds(200)));
   BOOST_TEST((offline.bytes.empty() && offline.stub.value().size == large_bytes().size()));
+  std::ifstream absent("/nonexistent/value");
+  BOOST_TEST(!ada->put_stream("k", absent).has_value());
   BOOST_TEST(ada->put("k", offline.bytes + "more").error().text.contains("get_stream()"));
+  BOOST_TEST(!ada->put("k", offline.bytes + large_bytes()).has_value());
   std::istringstream on_purpose("small");
   take(ada->put_stream("k", on_purpose));
   take(ada->put("k", "smaller"));

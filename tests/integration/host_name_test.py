@@ -78,7 +78,7 @@ class NameServer(program.Case):
 
     def test_a_command_tries_each_address_of_a_name(self):
         self.serve("--memory")
-        self.name("hive.test", "127.0.0.2", "127.0.0.1")
+        self.name("hive.test", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.1")
         self.put(self.at("hive.test"))
 
     def test_an_agent_follows_a_name_to_another_address(self):

@@ -1,7 +1,6 @@
 #include "bindings/python/native/support.h"
 
 namespace waggle::python {
-namespace {}  // namespace
 
 Arguments parse_options(const std::string& text) {
   return Arguments(value_or_throw(parse_json(text)));

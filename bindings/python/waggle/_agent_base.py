@@ -145,6 +145,8 @@ class AgentBase(FileOperations[R]):
         advice = "; start `waggle serve`, or pass offline=True"
         if cause.startswith("id_in_use"):
             advice = "" if self._any_instance else "; or pass any_instance=True"
+        elif self._session.link.get("code") == "denied":
+            advice = ""
         raise Unavailable(f"cannot join {self.endpoint}: {cause}{advice}")
 
     def _patience(self, calls: list[Call]) -> float:

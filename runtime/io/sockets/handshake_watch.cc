@@ -20,6 +20,7 @@ constexpr int kCutTimes = 4;
 constexpr Millis kCutLong{1'000};
 // After one greeting, the coordinator may have just come back. Two have a cut between them.
 constexpr int kGreetings = 2;
+constexpr Millis kPlainPatience{3'000};
 constexpr std::uint32_t kMoment = 250;  // ms from one piece of a message to the next
 
 constexpr int kFailures = ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
@@ -50,7 +51,8 @@ Error HandshakeWatch::cut_short(const std::string& endpoint) {
   const Instant now = monotonic_now();
   if (++cuts_.count == 1) cuts_.first = now;
   if (cuts_.greetings < kGreetings) {
-    if (!cuts_.plain.is_open()) open_plain(endpoint);
+    // One that could not connect reports nothing.
+    if (!cuts_.plain.is_open() || now - cuts_.plain_opened >= kPlainPatience) open_plain(endpoint);
   } else if (cuts_.count >= kCutTimes && now - cuts_.first >= kCutLong) {
     return {Code::kDenied, text_of(ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL, with_keys_)};
   }
@@ -62,7 +64,12 @@ Error HandshakeWatch::cut_short(const std::string& endpoint) {
 void HandshakeWatch::open_plain(const std::string& endpoint) {
   const Result<Endpoint> address = parse_dial(endpoint);
   Result<Socket> plain = Socket::open(*context_, zmq::socket_type::stream, {.frame_bytes_max = -1});
-  if (address && plain && plain->connect(*address)) cuts_.plain = *std::move(plain);
+  if (!address || !plain) return;
+  plain->set(zmq::sockopt::reconnect_ivl, -1);  // the owner may never call take() again
+  if (!plain->connect(*address)) return;
+  cuts_.plain = *std::move(plain);
+  cuts_.plain_opened = monotonic_now();
+  cuts_.plain_connected = false;
 }
 
 // Each message begins with a frame that names the connection. Empty ones mark its start and end.
@@ -73,7 +80,6 @@ void HandshakeWatch::read_greeting() {
     if (more || (frame.size() == 0 && !std::exchange(cuts_.plain_connected, true))) continue;
     cuts_.greetings = frame.bytes().starts_with('\xff') ? cuts_.greetings + 1 : 0;
     cuts_.plain.close_now();
-    cuts_.plain_connected = false;
   }
 }
 

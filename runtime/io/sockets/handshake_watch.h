@@ -49,6 +49,7 @@ class HandshakeWatch {
     int count = 0;
     Instant first{};
     Socket plain{};
+    Instant plain_opened{};
     bool plain_connected = false;
     int greetings = 0;  // of consecutive plain connections
   };

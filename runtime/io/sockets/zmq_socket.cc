@@ -243,8 +243,8 @@ void Socket::check_name(Instant now, Instant down_since) {
   if (next != addresses.end()) {
     if (addresses.size() == 1 || now - std::max(down_since, name_->dialled_at) < name_->patience)
       return;
-    name_->patience = std::min(name_->patience + name_->patience, Millis{kHandshakeMillis});
-    ++next;
+    if (++next == addresses.end())
+      name_->patience = std::min(name_->patience + name_->patience, Millis{kHandshakeMillis});
   }
   if (addresses.empty()) return;
   if (!dialled_.host.empty()) std::ignore = try_zmq([&] { socket_.disconnect(dialled_.text()); });

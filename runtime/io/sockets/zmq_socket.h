@@ -141,7 +141,7 @@ class Socket {
     std::string host;
     Instant next_check{};
     Instant dialled_at{};
-    Millis patience{1'000};  // doubles with each address, so that a slow handshake can complete
+    Millis patience{500};  // doubles after the last address, so that a slow handshake can complete
   };
 
   [[nodiscard]] Status dial();
