@@ -47,10 +47,11 @@ MAY_INCLUDE = {
 COORDINATOR_ORDER = """
     limits agent_limits state/allowances state/sessions options state/record_terms
     state/record_table
-    state/version_chains state/earlier_versions state/stored_offers state/history state/swarm_state
+    state/version_chains state/earlier_versions state/offer_rows
+    state/stored_offers state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/capacity state/ledger
-    state/member_entry state/members state/write_jobs state/deferred_rows state/stored_names
+    state/member_entry state/members state/write_jobs state/stored_names
     offers/spent_offers offers/early_decisions
     admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter admission/view_history

@@ -320,7 +320,7 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
       continue;
     const auto offered = record_of(input.offer.value);
     // An offer that needs a change from before the history is lost as an ancestor.
-    if (may_miss_patch(weighed, input, kept.get())) set_next_write(*offered, Revision(1));
+    if (may_miss_patch(weighed, input, kept.get())) set_next_write(*offered, kWriteBeforeHistory);
     ledger_.history().add_offer(weighed.key, input.offer, offered, weighed.before, step_.rows());
   }
 }

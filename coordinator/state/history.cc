@@ -14,7 +14,7 @@ constexpr std::uint32_t kMergedWritesKept = 16;
 
 void History::restore(const HistoryRow& row, std::uint32_t kept) {
   // Without a history, a report is kept until the key's next commit.
-  if ((kept == 0 && !is_report_row(row)) || !row.record->live()) {
+  if ((kept == 0 && offer_row_kind(row) != OfferRow::kReport) || !row.record->live()) {
     dropped_.push_back({row.key, row.version});
     return;
   }

@@ -6,8 +6,8 @@
 #include <functional>
 #include <vector>
 
+#include "coordinator/state/offer_rows.h"
 #include "coordinator/state/version_chains.h"
-#include "protocol/row.h"
 #include "resolver/merge_rule.h"
 
 namespace waggle {
@@ -45,8 +45,7 @@ class StoredOffers {
   }
 
  private:
-  void replace(VersionChains& kept, const Key& key, const AgentId& writer, const RecordPtr& record,
-               std::vector<Row>& rows);
+  void replace(OfferRow kind, const Key& key, const RecordPtr& record, std::vector<Row>& rows);
   void note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows);
 
   const SwarmId swarm_;
@@ -56,15 +55,8 @@ class StoredOffers {
   VersionChains evicted_{SIZE_MAX};  // at most one record for each live key
 };
 
-// The row keys of a key's merged writes and offers. Their separator is not valid in any key.
-[[nodiscard]] std::string places_of_written(const Key& key);
-[[nodiscard]] Key place_of_written(const Key& key, const AgentId& agent);
-[[nodiscard]] bool is_report_row(const HistoryRow& row);
 [[nodiscard]] std::size_t kept_bytes(const Record& record);
 
-// The version of the agent's first later write that its offer does not include, or 0.
-[[nodiscard]] Revision next_write(const Record& offer);
-void set_next_write(Record& offer, Revision version);
 // The agent's writes after this version are not in the offer. Some may precede its round.
 [[nodiscard]] Revision complete_through(const Record& offer);
 
