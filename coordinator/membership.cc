@@ -102,7 +102,7 @@ bool mistakes_for_restore(const Hello& hello, const Welcome& welcome) {
   const Epoch held = hello.cursor.epoch;
   if ((hello.features & kFeatureStoredOutbox) == 0 || !held || same_family(held, welcome.epoch))
     return false;
-  const bool knows_families = (hello.features & kFeatureOfferFates) != 0;  // the same release
+  const bool knows_families = release_of(hello.features) >= Release::k04;
   return std::ranges::all_of(welcome.lineage, [&](const EpochEnd& end) {
     return !end.epoch || (!knows_families && same_family(end.epoch, welcome.epoch));
   });
@@ -224,7 +224,7 @@ bool Membership::acquire_id(const Received& received, const Hello& hello, bool m
                           !received.who->key.starts_with(kTokenIdentityPrefix) &&
                           received.who->agent == holder->who->agent;
   // Older programs look for a free id in the list of agents, and take a refused list as empty.
-  const bool may_have_guessed = (hello.features & kFeatureStandingWaits) == 0 &&
+  const bool may_have_guessed = release_of(hello.features) < Release::k04 &&
                                 step_.sessions().holder_count(hello.swarm) > limits::kListedAgents;
   const bool is_owner =
       (same_agent && !may_have_guessed) || (hello.token == holder->token && hello.token != Token{});
@@ -309,6 +309,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.inner = received.inner;
   fresh.token = hello.token;
   fresh.features = hello.features;
+  fresh.release = release_of(hello.features);
   if (!hello.incarnations.empty()) {
     fresh.process = hello.incarnations.back();
     fresh.resumed.assign(hello.incarnations.begin(), hello.incarnations.end() - 1);

@@ -74,7 +74,7 @@ inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
 // ListQuery::reverse, escaped and keys_only.
 inline constexpr std::uint64_t kFeatureListOptions = std::uint64_t{1} << 62;
 
-// Clients need a coordinator with all of these, which is one of 0.3.0 or later.
+// Those of 0.3.0. Clients need a coordinator that has them all.
 inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
@@ -83,13 +83,24 @@ inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
     kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
-inline constexpr std::uint64_t kFeatures =
+inline constexpr std::uint64_t kFeaturesOf04 =
     kRequiredFeatures | kFeatureIncompleteAnswers | kFeatureBases | kFeatureSlowLinks |
-    kFeatureDetachedValues | kFeatureOfferFates | kFeatureStandingWaits | kFeatureColonInTaskIds |
-    kFeatureManySchedules;
+    kFeatureDetachedValues | kFeatureOfferFates | kFeatureStandingWaits | kFeatureColonInTaskIds;
+inline constexpr std::uint64_t kFeatures = kFeaturesOf04 | kFeatureManySchedules;
+
+// Test a feature's bit for what that bit stands for, and the release for any other behaviour.
+enum class Release : std::uint8_t { kOlder, k03, k04, k05 };
+
+// The latest release whose features the peer has.
+[[nodiscard]] constexpr Release release_of(std::uint64_t features) {
+  const auto has = [features](std::uint64_t all) { return (features & all) == all; };
+  if (has(kFeatures)) return Release::k05;
+  if (has(kFeaturesOf04)) return Release::k04;
+  return has(kRequiredFeatures) ? Release::k03 : Release::kOlder;
+}
 
 [[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
-  return (features & kRequiredFeatures) == kRequiredFeatures;
+  return release_of(features) >= Release::k03;
 }
 inline constexpr const char* kCoordinatorTooOld =
     "the coordinator is too old: this client needs version 0.3.0 or later; upgrade it first";

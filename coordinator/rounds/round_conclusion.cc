@@ -457,7 +457,7 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   if (round.id || round.request.poll_at) reports_.add(round, message);
   const Session* const caller = step_.sessions().by_id(round.request.caller_session);
   step_.send(round.request.caller,
-             caller != nullptr ? report_for(caller->features, message) : message);
+             caller != nullptr ? report_for(caller->release, message) : message);
 }
 
 }  // namespace waggle::coord

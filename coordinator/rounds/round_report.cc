@@ -178,10 +178,9 @@ void abridge_members(SyncReport& report) {
                                report.failed.size() + report.more_failed));
 }
 
-MessagePtr report_for(std::uint64_t caller_features, MessagePtr report) {
+MessagePtr report_for(Release caller, MessagePtr report) {
   const auto& abridged = get_as<SyncReport>(*report);
-  const bool reads_counts = (caller_features & kFeatureOfferFates) != 0;  // the same release
-  if (reads_counts || abridged.more_answered + abridged.more_missing == 0 ||
+  if (caller >= Release::k04 || abridged.more_answered + abridged.more_missing == 0 ||
       abridged.code != Code::kCommitted)
     return report;
   SyncReport error = abridged;

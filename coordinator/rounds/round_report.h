@@ -31,7 +31,7 @@ void describe_round(Round& round, SyncReport& report);
 void abridge_members(SyncReport& report);
 // An older caller would take the lengths of shortened lists for counts, so it gets an error that
 // states the outcome and the counts instead.
-[[nodiscard]] MessagePtr report_for(std::uint64_t caller_features, MessagePtr report);
+[[nodiscard]] MessagePtr report_for(Release caller, MessagePtr report);
 void add_text(SyncReport& report, const std::string& text);
 
 // A key that the caller may not read is reported only if the caller named it, and without details.

@@ -83,10 +83,11 @@ bool lacks_room(const Outcome& outcome) {
 }
 
 // Whether a worker learns the outcome before it reports its task as done. A client waits for each
-// write. Agents of 0.4.0 and later, which have this feature, wait for the tasks that they add.
+// write. Agents of 0.4.0 and later wait for the work that they add.
 bool is_awaited(const Session& session, const Mutation& mutation) {
-  return session.role != Role::kMember || ((session.features & kFeatureOfferFates) != 0 &&
-                                           is_task_key(mutation.entries.front().key.value()));
+  return session.role != Role::kMember ||
+         (session.release >= Release::k04 &&
+          work_role_of(mutation.entries.front().key.value()).is_queue);
 }
 
 bool rebuilds_writes(const Session& session) {

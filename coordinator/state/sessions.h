@@ -26,6 +26,7 @@
 #include "base/time.h"
 #include "coordinator/state/allowances.h"
 #include "protocol/access.h"
+#include "protocol/features.h"
 #include "protocol/history.h"
 #include "protocol/identity.h"
 #include "protocol/messages/admin.h"
@@ -54,6 +55,7 @@ struct Session {
   Role role = Role::kMember;
   bool inner = false;          // of the coordinator's own process
   std::uint64_t features = 0;  // from its Hello
+  Release release = Release::kOlder;
   Token token{};
   Incarnation process;               // names the agent's process, see Hello
   std::vector<Incarnation> resumed;  // earlier processes whose queued writes it has yet to send

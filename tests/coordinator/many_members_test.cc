@@ -76,7 +76,7 @@ BOOST_AUTO_TEST_CASE(a_report_and_a_receipt_count_the_members_that_they_cannot_n
     BOOST_TEST(decode(encode(*report)).has_value());
   }
 
-  const MessagePtr for_older = coord::report_for(kRequiredFeatures, stored);
+  const MessagePtr for_older = coord::report_for(Release::k03, stored);
   BOOST_TEST((get_as<SyncReport>(*for_older).code == Code::kUnsupported));
 
   BOOST_REQUIRE_EQUAL(bench.rows<ReceiptRow>().size(), 1U);
