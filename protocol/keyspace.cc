@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "protocol/decision_keys.h"
+#include "protocol/detached.h"
 #include "protocol/mail_keys.h"
 #include "protocol/presence_keys.h"
 #include "protocol/tree_keys.h"
@@ -74,6 +75,17 @@ Status check_tree_claim(std::string_view pattern) {
 
 constexpr ObjectLayout kNodeLayout{node_keys, required_by_node, node_dependents, check_tree_claim};
 
+// A report, a change of a task or of a group's settings, or a pause.
+bool finishes_task(std::string_view key, const Op& op, bool exists) {
+  const auto* put = std::get_if<PutOp>(&op);
+  return exists || key.starts_with(kTaskGroupKeys) ||
+         (put != nullptr && put->bytes == kPauseReport);
+}
+
+bool always_finishes(std::string_view /*key*/, const Op& /*op*/, bool /*exists*/) {
+  return true;
+}
+
 constexpr std::array kKeyspaces = {
     Keyspace{.prefix = tree::kKeyPrefix,
              .contents = "trees",
@@ -88,9 +100,16 @@ constexpr std::array kKeyspaces = {
              .command = "waggle presence",
              .portable = true},
     Keyspace{kClaimKeys, "claims", "waggle claim"},
-    Keyspace{kTaskKeys, "tasks", "waggle task"},
+    Keyspace{.prefix = kTaskKeys,
+             .contents = "tasks",
+             .command = "waggle task",
+             .work = {.finishes = finishes_task, .is_queue = true},
+             .detaches_above = kInlineTaskMemberBytes},
     Keyspace{kProposalKeys, "proposals", "waggle propose"},
-    Keyspace{kVoteKeys, "votes", "waggle propose"},
+    Keyspace{.prefix = kVoteKeys,
+             .contents = "votes",
+             .command = "waggle propose",
+             .work = {.finishes = always_finishes}},
     Keyspace{.prefix = kMailKeys,
              .contents = "messages",
              .command = "waggle message",
@@ -98,11 +117,13 @@ constexpr std::array kKeyspaces = {
              .replicated = false,
              .counted = false,
              .checks_access = true,
-             .holds_documents = false},
+             .holds_documents = false,
+             .work = {.unfenced = true}},
     Keyspace{.prefix = kProfileKeys,
              .contents = "profiles",
              .command = "waggle agent describe",
-             .checks_access = true},
+             .checks_access = true,
+             .work = {.starts = true}},
 };
 
 // Forgetting an uncounted tombstone does not raise the floor, so no replica may hold its key.

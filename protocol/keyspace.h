@@ -10,11 +10,21 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "crdt/small_types.h"
+#include "crdt/op.h"
 
 namespace waggle {
 
 struct ObjectLayout;
+
+// What a write to a keyspace is to a full swarm, which stops taking new work and keeps finishing
+// what it has.
+struct WorkRole {
+  // True for a write that ends or steers work, and is admitted whoever makes it.
+  bool (*finishes)(std::string_view key, const Op& op, bool exists) = nullptr;
+  bool is_queue = false;  // a new key is work for others, which its writer waits to see admitted
+  bool starts = false;    // a worker writes it before it takes a task
+  bool unfenced = false;  // a task's holder writes it without the task's token
+};
 
 struct Keyspace {
   std::string_view prefix;
@@ -32,6 +42,9 @@ struct Keyspace {
   bool checks_access = false;   // its service checks the access rules for the keys behind a write
   bool holds_documents = true;  // the coordinator interprets its values
   const ObjectLayout* layout = nullptr;  // null if each key is an object
+  WorkRole work = {};
+  std::size_t detaches_above =
+      0;  // its service detaches the parts of larger values; 0: a policy does
 };
 
 [[nodiscard]] const Keyspace* find_keyspace(std::string_view key);
@@ -45,6 +58,10 @@ struct Keyspace {
   return space != nullptr && space->*trait;
 }
 
+[[nodiscard]] inline WorkRole work_role_of(std::string_view key) {
+  const Keyspace* const space = keyspace_of(key);
+  return space != nullptr ? space->work : WorkRole();
+}
 [[nodiscard]] inline bool is_own_key(std::string_view key) {
   return has_trait(key, &Keyspace::has_own_rules);
 }

@@ -13,6 +13,10 @@ inline constexpr std::string_view kTaskKeys = "~task/";
 inline constexpr std::string_view kTaskGroupKeys = "~task/group/";
 inline constexpr std::string_view kScheduleKeys = "~task/schedule/";
 
+// Written to the key of a group or a schedule.
+inline constexpr const char* kPauseReport = R"({"state":"paused"})";
+inline constexpr const char* kResumeReport = R"({"state":"resumed"})";
+
 // In the metadata of a task's deletion: also cancel the tasks that depend on it.
 inline constexpr const char* kDependentsMetadata = "dependents";
 // In the metadata of a task's retry: if the task is not dead, end its backoff.

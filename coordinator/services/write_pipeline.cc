@@ -16,14 +16,11 @@
 #include "coordinator/admission/dependencies.h"
 #include "features/claims/claim_record.h"
 #include "protocol/actor.h"
-#include "protocol/decision_keys.h"
 #include "protocol/detached.h"
 #include "protocol/dry_run.h"
 #include "protocol/keyspace.h"
-#include "protocol/mail_keys.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
-#include "protocol/work_keys.h"
 #include "resolver/overwrite.h"
 #include "resolver/returned_value.h"
 
@@ -414,18 +411,16 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
 // An agent's writes are ordered, so all those of a task's holder count as part of the task.
 Purpose WritePipeline::purpose_of(const Session& session, const Mutation& mutation) const {
   if (std::ranges::none_of(mutation.entries, grows, &Entry::op)) return Purpose::kFinish;
-  const Key& key = mutation.entries.front().key;
-  const bool is_task = is_task_key(key.value());
-  const bool is_report = is_task && register_in(ledger_.find(key).get()) != nullptr;
-  const auto* put = std::get_if<PutOp>(&mutation.entries.front().op);
-  if (is_report || (is_task && put != nullptr && put->bytes == kPauseReport) ||
-      key.value().starts_with(kTaskGroupKeys) || key.value().starts_with(kVoteKeys))
+  const Entry& entry = mutation.entries.front();
+  const WorkRole role = work_role_of(entry.key.value());
+  if (role.finishes != nullptr &&
+      role.finishes(entry.key.value(), entry.op,
+                    register_in(ledger_.find(entry.key).get()) != nullptr))
     return Purpose::kFinish;
-  const bool is_mail = key.value().starts_with(kMailKeys);
   if (works_on_task(session, keys_.gate().claims(),
-                    is_mail ? std::nullopt : std::optional(mutation.fence)))
-    return is_task ? Purpose::kFollowUp : Purpose::kProgress;
-  return is_profile_key(key.value()) ? Purpose::kStart : Purpose::kNewWork;
+                    role.unfenced ? std::nullopt : std::optional(mutation.fence)))
+    return role.is_queue ? Purpose::kFollowUp : Purpose::kProgress;
+  return role.starts ? Purpose::kStart : Purpose::kNewWork;
 }
 
 std::optional<Outcome> WritePipeline::check_capacity(const Session& session,
@@ -488,8 +483,9 @@ std::uint64_t WritePipeline::bytes_to_detach(const Mutation& mutation) const {
     const auto* put = std::get_if<PutOp>(&entry.op);
     if (put == nullptr || put->content == ContentType::kDetached) continue;
     const std::string& key = entry.key.value();
-    if (is_task_key(key) ? put->bytes.size() > kInlineTaskMemberBytes
-                         : step_.detaches(key, entry.metadata))
+    const Keyspace* const space = keyspace_of(key);
+    if (space != nullptr && space->detaches_above > 0 ? put->bytes.size() > space->detaches_above
+                                                      : step_.detaches(key, entry.metadata))
       bytes += put->bytes.size();
   }
   for (const Entry& entry : mutation.entries)

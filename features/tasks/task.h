@@ -24,12 +24,9 @@
 #include "consensus/proposed_write.h"
 #include "features/tasks/rate.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
-
-// What is put on the key of a group or a schedule.
-inline constexpr const char* kPauseReport = R"({"state":"paused"})";
-inline constexpr const char* kResumeReport = R"({"state":"resumed"})";
 
 enum class TaskState : std::uint8_t {
   kOpen,  // waits, is ready, or is worked on
