@@ -108,6 +108,24 @@ Intent read_intent(wire::Intent::Reader from) {
                         codec::read_seq(from.getQueuedSeq())}};
 }
 
+// A swarm's own epoch is stored as a last entry of its lineage, with this bit in place of an end.
+constexpr std::uint64_t kOwnEpochBit = std::uint64_t{1} << 61;
+
+Lineage stored_lineage(const SwarmRow& row) {
+  Lineage lineage = row.lineage;
+  if (row.own_epoch)
+    lineage.push_back({row.own_epoch->epoch, Revision(kOwnEpochBit + row.own_epoch->base.value())});
+  return lineage;
+}
+
+SwarmRow with_own_epoch(SwarmRow row) {
+  if (row.lineage.empty() || row.lineage.back().last.value() < kOwnEpochBit) return row;
+  row.own_epoch = {row.lineage.back().epoch,
+                   Revision(row.lineage.back().last.value() - kOwnEpochBit)};
+  row.lineage.pop_back();
+  return row;
+}
+
 // fill(Stored builder) writes its one member.
 template <typename Fill>
 std::string stored(const Fill& fill) {
@@ -200,7 +218,8 @@ std::string encode_stored(const SwarmRow& row) {
   return stored([&](wire::Stored::Builder root) {
     auto to = root.initSwarm();
     to.setSwarm(text_of(row.swarm));
-    codec::write_list(row.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
+    codec::write_list(
+        stored_lineage(row), [&](unsigned size) { return to.initLineage(size); }, write);
     to.setHead(row.head.value());
     to.setFloor(row.floor.value());
     if (!row.channel.empty()) to.setChannel(text_of(row.channel));
@@ -228,28 +247,28 @@ template <>
 Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
   return unstored(bytes, {wire::Stored::SWARM}, [](wire::Stored::Reader root) {
     const auto from = root.getSwarm();
-    return SwarmRow{
-        .swarm = codec::read_swarm(from.getSwarm()),
-        .lineage = codec::read_lineage(from.getLineage()),
-        .head = codec::read_revision(from.getHead()),
-        .floor = codec::read_revision(from.getFloor()),
-        .channel = codec::read_text(from.getChannel(), "channel"),
-        .clients_mark = read_beyond(from.getClientsMark()),
-        .members_mark = read_beyond(from.getMembersMark()),
-        .digest =
-            from.getHasDigest() ? std::optional(codec::read_hash(from.getDigest())) : std::nullopt,
-        .last_conflict = ConflictId(codec::read_number(from.getLastConflict(), "conflict")),
-        .last_token = FenceToken(codec::read_number(from.getLastToken(), "token")),
-        .deleted = from.getDeleted(),
-        .head_samples = codec::read_list(from.getHeadSamples(), kHeadSamplesMax, "head samples",
-                                         read_head_sample),
-        .public_through = codec::read_revision(from.getPublicThrough()),
-        .floor_hlc = Hlc{from.getFloorHlc()},
-        .cleared = codec::read_revision(from.getCleared()),
-        .cleared_hlc = Hlc{from.getClearedHlc()},
-        .aux_outdated = !from.getAuxMaintained(),
-        .history_depths = from.getHistoryDepths(),
-        .history_cut = codec::read_revision(from.getHistoryCut())};
+    return with_own_epoch(
+        {.swarm = codec::read_swarm(from.getSwarm()),
+         .lineage = codec::read_lineage(from.getLineage()),
+         .head = codec::read_revision(from.getHead()),
+         .floor = codec::read_revision(from.getFloor()),
+         .channel = codec::read_text(from.getChannel(), "channel"),
+         .clients_mark = read_beyond(from.getClientsMark()),
+         .members_mark = read_beyond(from.getMembersMark()),
+         .digest =
+             from.getHasDigest() ? std::optional(codec::read_hash(from.getDigest())) : std::nullopt,
+         .last_conflict = ConflictId(codec::read_number(from.getLastConflict(), "conflict")),
+         .last_token = FenceToken(codec::read_number(from.getLastToken(), "token")),
+         .deleted = from.getDeleted(),
+         .head_samples = codec::read_list(from.getHeadSamples(), kHeadSamplesMax, "head samples",
+                                          read_head_sample),
+         .public_through = codec::read_revision(from.getPublicThrough()),
+         .floor_hlc = Hlc{from.getFloorHlc()},
+         .cleared = codec::read_revision(from.getCleared()),
+         .cleared_hlc = Hlc{from.getClearedHlc()},
+         .aux_outdated = !from.getAuxMaintained(),
+         .history_depths = from.getHistoryDepths(),
+         .history_cut = codec::read_revision(from.getHistoryCut())});
   });
 }
 

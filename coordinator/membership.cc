@@ -91,7 +91,7 @@ Sender sender_of(const Received& received, const Hello& hello) {
 // Agents take an empty lineage for an unrelated store. A swarm that a restore has lost entirely has
 // none, so it gets one unknown epoch of which nothing remains. `row` is null if it does not exist.
 Lineage announced_lineage(const SwarmRow* row, Revision base) {
-  Lineage lineage = row != nullptr ? ended_epochs(*row) : Lineage();
+  Lineage lineage = row != nullptr ? row->lineage : Lineage();
   if (lineage.empty() && base) lineage.emplace_back();
   return lineage;
 }

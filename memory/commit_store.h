@@ -19,6 +19,7 @@
 
 #include "base/status.h"
 #include "protocol/row.h"
+#include "protocol/swarm_epoch.h"
 
 namespace waggle {
 
@@ -49,7 +50,8 @@ inline void begin_epoch(StoreRow& store, std::vector<SwarmRow>& swarms, Epoch ep
   constexpr std::size_t kEpochsMax = 256;
   for (SwarmRow& swarm : swarms) {
     Lineage& ended = swarm.lineage;
-    ended.push_back({store.epoch, swarm.head, store.revision_base});
+    ended.push_back({epoch_of(store, swarm), swarm.head, revision_base_of(store, swarm)});
+    swarm.own_epoch.reset();
     if (std::ssize(ended) <= kEpochsAlwaysKept) continue;
     const auto old = ended.end() - kEpochsAlwaysKept - 1;
     if (old->first == old->last) ended.erase(old);

@@ -41,7 +41,7 @@ void raise_to_base(const StoreRow& store, SwarmRow& swarm) {
 
 bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision) {
   const Revision base = revision_base_of(store, swarm);
-  return revision < base && was_skipped(ended_epochs(swarm), base, swarm.head, revision);
+  return revision < base && was_skipped(swarm.lineage, base, swarm.head, revision);
 }
 
 bool was_skipped(const Lineage& ended, Revision base, Revision head, Revision revision) {

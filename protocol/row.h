@@ -94,6 +94,11 @@ struct HeadSample {
   friend bool operator==(const HeadSample&, const HeadSample&) = default;
 };
 inline constexpr std::size_t kHeadSamplesMax = 32;
+struct OwnEpoch {
+  Epoch epoch;
+  Revision base;
+  friend bool operator==(const OwnEpoch&, const OwnEpoch&) = default;
+};
 // One swarm. Its commits carry the new head in the same batch.
 struct SwarmRow {
   SwarmId swarm;
@@ -121,6 +126,7 @@ struct SwarmRow {
   std::uint64_t history_depths = 0;  // a hash of the settings for how many versions keys keep
   // Versions before this one may be missing from a key's history although it is not full.
   Revision history_cut = {};
+  std::optional<OwnEpoch> own_epoch = {};  // unset: those of the store; see protocol/swarm_epoch.h
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

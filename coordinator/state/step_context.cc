@@ -32,16 +32,14 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
       store_dirty_(!store_.epoch || options_.new_epoch),
       space_{options_.not_writable.empty(), options_.not_writable, options_.may_delete},
       sessions_(options_.beat) {
-  if (store_dirty_) {
+  if (store_dirty_)
     begin_epoch(store_, recovered.swarms, in_family_of(store_.epoch, random_.id<Epoch>()));
-    end_kept_epochs(recovered.swarms);
-  }
   if (options_.new_epoch && options_.bump_wall_millis)
     bump_revisions(store_, recovered.swarms, *options_.bump_wall_millis);
   for (SwarmRow& swarm : recovered.swarms) {
     if (store_dirty_ && options_.own_epochs) take_own_epoch(store_, swarm);
-    if (Lineage& all = swarm.lineage; store_dirty_ && has_kept_epoch(swarm) && all.size() > 1)
-      all.back().epoch = in_family_of(all[all.size() - 2].epoch, all.back().epoch);
+    if (store_dirty_ && swarm.own_epoch)
+      swarm.own_epoch->epoch = in_family_of(swarm.lineage.back().epoch, swarm.own_epoch->epoch);
     recovered_[swarm.swarm] = {epoch_of(store_, swarm), swarm.deleted};
   }
 }

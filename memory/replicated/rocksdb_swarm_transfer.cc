@@ -46,13 +46,12 @@ void leave_placeholder(const SwarmId& swarm, ChangeList& changes) {
   SwarmRow row{};
   row.swarm = swarm;
   row.deleted = true;
-  row.lineage.push_back(
-      {Epoch((std::uint64_t{random()} << 32) | random() | 1), Revision(kKeptEpochFlag)});
+  row.own_epoch = {Epoch((std::uint64_t{random()} << 32) | random() | 1), {}};
   changes.add(ChangeKind::kPut, kMeta, store_keys::swarm(swarm), encode_stored(row));
 }
 
 bool is_placeholder(const SwarmRow& row) {
-  return row.deleted && !row.head && has_kept_epoch(row);
+  return row.deleted && !row.head && row.own_epoch;
 }
 
 // Empty if there is no such row.

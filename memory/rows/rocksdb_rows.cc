@@ -265,8 +265,11 @@ Result<RecoveredHeads> load_heads(RocksdbDatabase& database) {
   if (!swarms) return std::unexpected(swarms.error());
   RecoveredHeads recovered;
   recovered.epoch = store->epoch;
-  for (SwarmRow& row : *swarms)
+  for (SwarmRow& row : *swarms) {
+    // The marker may also be of the epoch that a swarm has kept.
+    if (row.own_epoch) row.lineage.push_back({row.own_epoch->epoch, row.head});
     recovered.swarms[row.swarm] = {row.head, std::move(row.lineage), row.deleted};
+  }
   return recovered;
 }
 

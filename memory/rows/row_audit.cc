@@ -102,7 +102,7 @@ Status RowAudit::add_row(const SwarmRow& row) {
   if (row.floor > row.head)
     return wrong(fmt::format("{} has the floor {} above its head {}", name, row.floor.value(),
                              row.head.value()));
-  for (const EpochEnd& end : ended_epochs(row)) {
+  for (const EpochEnd& end : row.lineage) {
     if (end.last > row.head)
       return wrong(fmt::format("an epoch in the lineage of {} ended at {}, above its head {}", name,
                                end.last.value(), row.head.value()));

@@ -98,7 +98,6 @@ class RowImport {
   // The rows that know of epochs, in a new one; then all of it is on disk.
   [[nodiscard]] Result<Heads> finish(const RestoreRequest& request) {
     begin_epoch(store_, swarms_, request.epoch);
-    end_kept_epochs(swarms_);
     if (request.bump_wall_millis) {
       bump_revisions(store_, swarms_, *request.bump_wall_millis);
       for (SwarmRow& swarm : swarms_) take_own_epoch(store_, swarm);

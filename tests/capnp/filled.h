@@ -204,7 +204,9 @@ inline constexpr int kFields<StoreRow> = 4;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 19;
+inline constexpr int kFields<SwarmRow> = 20;
+template <>
+inline constexpr int kFields<OwnEpoch> = 2;
 template <>
 inline constexpr int kFields<WriterRow> = 10;
 template <>
