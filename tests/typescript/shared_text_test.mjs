@@ -66,7 +66,8 @@ for (const seed of [1, 2, 3])
     const fresh = () => String.fromCodePoint((random(2) ? 0x4e00 : 0x20000) + typed++);
     for (const number of screens.keys()) {
       const onChange = ({ value }) => (screens[number] = value);
-      texts.push((await open(swarm, `typist${number}`, { onChange }))[0]);
+      const onError = (error) => /may be misplaced/.test(error) || swarm.errors.push(error);
+      texts.push((await open(swarm, `typist${number}`, { onChange, onError }))[0]);
     }
     swarm.latency = 3;
     for (let turn = 0; turn < 300; turn++) {
@@ -225,6 +226,37 @@ await scenario("queued edits in repeated text are left for the server to place",
   await deliver();
   await text.saved();
   assert.equal(await swarm.client().get("notes"), ">none\nnone\nno!ne\n");
+});
+
+await scenario("edits queued across a restart keep their place in repeated text", async (swarm) => {
+  await swarm.client().append("notes", { text: "none\nnone\n" });
+  const [text] = await open(swarm, "ada");
+  swarm.loseAnswerTo("insert", async () => {
+    await swarm.client({ url: swarm.directUrl }).insert("notes", 6, { text: "none\n" });
+    await restart(swarm);
+  });
+  text.insert(0, ">");
+  text.insert(8, "!");
+  text.erase(9, 2);
+  await text.saved();
+  assert.equal(await swarm.client().get("notes"), ">none\nnone\nno!\n");
+});
+
+await scenario("an edit whose place must be guessed after a restart is reported", async (swarm) => {
+  await swarm.client().append("notes", { text: "none\nnone\n" });
+  const [text] = await open(swarm, "ada");
+  const held = swarm.delay("insert");
+  text.insert(0, ">");
+  text.insert(8, "!");
+  const deliver = await held;
+  swarm.stallStreams();
+  await swarm.client().insert("notes", 5, { text: "none\n" });
+  swarm.disconnect();
+  await deliver();
+  await until(async () => (await swarm.client({ url: swarm.directUrl }).get("notes"))[0] === ">");
+  await restart(swarm);
+  await text.saved();
+  assert.match(String(swarm.errors.pop()), /^Conflict: .* may be misplaced/);
 });
 
 await scenario("a refused replacement keeps the old text", async (swarm) => {

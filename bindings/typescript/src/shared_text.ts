@@ -7,7 +7,7 @@
 
 import { backOff, ignore, pause, Scope } from "./cancellation.js";
 import { parseCursor, type Position } from "./cursors.js";
-import { isTemporary, Rejected, Timeout, type WaggleError } from "./errors.js";
+import { Conflict, isTemporary, Rejected, Timeout, type WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
 import { type JsonObject, wellFormed } from "./json.js";
 import type { LocalCopy } from "./local_copy.js";
@@ -35,7 +35,7 @@ export interface TextChange {
 export interface SharedTextOptions {
   /** Called when others' edits or a refusal have changed the value. Own edits do not call it. */
   onChange?: (change: TextChange) => void;
-  /** Receives the reason when an edit is refused and undone. The default is the agent's onError. */
+  /** Is told of an edit that is refused and undone, or may be misplaced. Default: the agent's. */
   onError?: (error: unknown) => void;
 }
 
@@ -185,6 +185,7 @@ export class SharedText {
       else if (this.draft.hasEdits) await this.reread(); // the copy may never catch up with a typist
     }
     this.sending = undefined;
+    this.replies.clear(); // of a batch that a closing page has sent
     if (this.draft.hasEdits)
       this.refuse(new Timeout(`the agent closed, and edits of '${this.key}' may be lost`));
     const { refusal } = this;
@@ -217,7 +218,8 @@ export class SharedText {
         // No earlier write applies after this read. After a refusal, the server also requires it.
         const record = await this.owner.read("get", { key: this.key });
         const applied = await this.findApplied(record);
-        return this.resume(record, applied);
+        const isExact = applied && !this.failures.some(({ error }) => hasLostBase(error));
+        return this.resume(isExact ? await this.lastConfirmed(record) : record, applied);
       } catch (error) {
         if (isTemporary(error)) continue;
         const steps = this.failures.splice(0).map(({ step }) => step);
@@ -236,13 +238,24 @@ export class SharedText {
       const log = await this.owner.read("log", { key, since, by: ownerOf(this.author!.agent) });
       for (const { revision } of log.operations as JsonObject[]) {
         const { metadata } = await this.owner.read("get", { key, at: revision! });
-        tags.add(Object(metadata).edit);
+        const { edit } = Object(metadata);
+        if (!this.failures.some(({ tag }) => tag === edit)) continue;
+        tags.add(edit);
+        this.confirmed = Math.max(this.confirmed, Number(revision));
       }
       return log.more || Number(log.oldest) > since ? undefined : tags;
     } catch (error) {
       if (isTemporary(error)) throw error;
       return undefined;
     }
+  }
+
+  /** The oldest version with all own edits, if it is kept. The server accounts for later ones. */
+  private async lastConfirmed(current: JsonObject): Promise<JsonObject> {
+    const { epoch } = this.base;
+    if (parseCursor(String(current.cursor)).epoch !== epoch) return current;
+    const old = await this.owner.read("get", { key: this.key, at: this.confirmed }).catch(ignore);
+    return old ? { ...old, cursor: `${epoch}@${this.confirmed}` } : current;
   }
 
   private resume(record: JsonObject, applied: Set<unknown> | undefined): void {
@@ -253,10 +266,12 @@ export class SharedText {
       const isDone = applied?.has(failure.tag) || unknown.includes(failure);
       this.draft.settle(failure.step, isDone ? "applied" : "queued");
     }
-    const isEdited = this.confirmed > this.base.revision || applied?.size !== 0;
-    if (isEdited || failures.some(({ error }) => hasLostBase(error)))
-      this.update(() => this.rebase(record, String(record.cursor)));
-    else this.author = undefined; // any membership can go on from `base`
+    this.author = undefined; // without own edits since `base`, any membership can go on from it
+    const isEdited = this.confirmed > this.base.revision || !applied;
+    if (!isEdited && !failures.some(({ error }) => hasLostBase(error))) return;
+    if (!this.draft.canRebase(textOf(record)))
+      this.report(new Conflict(`edits of '${this.key}' may be misplaced among others' changes`));
+    this.update(() => this.rebase(record, String(record.cursor)));
     if (unknown[0]) this.refuse(unknown[0].error);
   }
 
