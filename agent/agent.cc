@@ -101,7 +101,7 @@ struct Agent::Parts {
 };
 
 Agent::Parts::Parts(AgentOptions options, AgentState& stored)
-    : step(std::move(options)),
+    : step(std::move(options), std::move(stored.aux)),
       replica(restore_replica(stored)),
       outbox(restore_outbox(step, stored)),
       ephemeral_keys(Writer{step.options().agent, step.process(), {}}),
@@ -109,15 +109,15 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       follower(make_follower({step, link, replica, ephemeral_keys, outbox}, stored)),
       replies(step, *follower),
       view(step.options().agent, *follower, outbox, ephemeral_keys),
-      received(step, link, *follower, view, stored.aux),
-      values(step, link, *follower, outbox, stored.aux),
+      received(step, link, *follower, view),
+      values(step, link, *follower, outbox),
       reader(step, link, *follower, view, received, values),
       claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),
       standing(step, link, replica, received),
       writes(step, link, *follower, received, claims, outbox, submitter, standing),
-      refused(step, outbox, stored.aux),
-      rounds(step, link, *follower, view, received, submitter, standing, std::move(stored.aux)),
+      refused(step, outbox),
+      rounds(step, link, *follower, view, received, submitter, standing),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
       presence(make_presence_service(step, link)),

@@ -2,10 +2,12 @@
 
 namespace waggle::agent_core {
 
-Step::Step(AgentOptions options)
+Step::Step(AgentOptions options, std::vector<AuxRow> stored)
     : options_(std::move(options)),
       random_(options_.seed),
-      process_(options_.process ? options_.process : random_.id<Incarnation>()) {}
+      process_(options_.process ? options_.process : random_.id<Incarnation>()) {
+  for (AuxRow& row : stored) tables_.load(std::move(row));
+}
 
 void Step::begin(const Now& now, Actions& actions) {
   now_ = now;
@@ -14,6 +16,7 @@ void Step::begin(const Now& now, Actions& actions) {
 }
 
 void Step::end(Instant wake_at) {
+  if (tables_.store(rows(), {})) require_sync();
   if (!options_.stored) actions_->persist = {};
   if (!saved_.empty())
     actions_->deliver.insert(actions_->deliver.begin() + first_delivery_,

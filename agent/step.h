@@ -17,12 +17,13 @@
 #include "base/time.h"
 #include "protocol/calls/resume.h"
 #include "protocol/event.h"
+#include "protocol/side_tables.h"
 
 namespace waggle::agent_core {
 
 class Step {
  public:
-  explicit Step(AgentOptions options);
+  Step(AgentOptions options, std::vector<AuxRow> stored);
 
   // Output is possible only between these two calls.
   void begin(const Now& now, Actions& actions);
@@ -70,6 +71,7 @@ class Step {
 
   [[nodiscard]] Actions& actions() { return *actions_; }
   [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
+  [[nodiscard]] SideTables& tables() { return tables_; }
   // Nothing is sent or delivered until this step's rows are on disk.
   void require_sync() { actions_->persist.sync = true; }
   void send(Send send) { actions_->send.push_back(std::move(send)); }
@@ -107,6 +109,7 @@ class Step {
   std::int64_t coordinator_millis_ = 0;  // its wall clock at `coordinator_heard_`; 0: unknown
   Instant coordinator_heard_;
   std::map<std::string, std::uint64_t> counters_;
+  SideTables tables_{options_.swarm, [this](const char* counter) { count(counter); }};
   std::vector<Component*> components_;
   std::vector<DeliveryFilter*> filters_;
   Now now_;

@@ -12,12 +12,6 @@ namespace waggle::limits {
 // All answers that a coordinator holds. Beyond: retained ones are dropped, then new ones refused.
 inline constexpr std::size_t kAnswerMemoryBytes = std::size_t{1} << 30;
 
-// Outcomes of offers that a swarm's members have not confirmed. Beyond: those of connected members
-// are forgotten first, but absent ones keep at most half.
-inline constexpr std::size_t kSpentOfferBytes = std::size_t{64} << 20;
-// Early decisions of a swarm that still lack answers. Beyond: the oldest are forgotten.
-inline constexpr std::size_t kEarlyDecisionBytes = std::size_t{64} << 20;
-
 // Parked conflicts of a swarm, and values of one. Beyond: what stands stays, the write is a
 // conflict.
 inline constexpr std::size_t kConflicts = 10'000;

@@ -7,27 +7,26 @@ namespace waggle::coord {
 Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
     : ledger(step, std::move(row), services),
       members(step, ledger),
-      deferred_rows(step, ledger),
-      spent_offers(step, ledger, deferred_rows),
-      early_decisions(step, deferred_rows),
+      spent_offers(step, ledger),
+      early_decisions(step, ledger.tables()),
       jobs(step.options()),
       filter(ledger, access),
       older_agents(ledger),
       publisher(step, ledger, filter),
-      presence(step, ledger, deferred_rows, access),
+      presence(step, ledger, access),
       claims(step, ledger, access, presence),
       realtime(step, ledger, access, claims.table()),
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
-      tasks(step, ledger, deferred_rows, rules, claims),
-      schedules(step, ledger, access, deferred_rows, tasks),
+      tasks(step, ledger, rules, claims),
+      schedules(step, ledger, access, tasks),
       proposal_rules(step, ledger, members, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
       mail(step, ledger, members, access),
       waits(step, ledger, filter, tasks, proposals, mail),
       conflicts(step, ledger, gate),
       values(step, ledger, access, filter, gate, conflicts.inbox()),
-      ephemeral(step, ledger, filter, rules, publisher, deferred_rows),
+      ephemeral(step, ledger, filter, rules, publisher),
       subscriptions(step, ledger, filter, ephemeral.keys()),
       retention(step, ledger, access),
       expiry(step, ledger, gate),
@@ -65,7 +64,7 @@ void Swarm::finish_group() {
   publisher.publish(ledger.finish_group());
   notify(&SwarmService::flush);
   members.store();
-  deferred_rows.store();
+  ledger.store_tables();
   // Last, because it describes the state after the updates.
   publisher.send_heartbeat_if_due(ephemeral.keys().at());
 }

@@ -55,12 +55,11 @@ struct Swarm {
 
   Ledger ledger;
   Members members;
-  DeferredRows deferred_rows;
   SpentOffers spent_offers;
   EarlyDecisions early_decisions;
   WriteJobs jobs;
   ReadFilter filter;
-  ViewHistory views{ledger, deferred_rows};
+  ViewHistory views{ledger};
   OlderAgents older_agents;
   Publisher publisher;
   PresenceService presence;

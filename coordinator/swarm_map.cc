@@ -45,7 +45,7 @@ void SwarmMap::load(CoordinatorState recovered, RecordTables records) {
   // An older version leaves these rows behind when it moves a swarm, and they arrive first in a
   // move.
   for (AuxRow& row : recovered.aux)
-    if (Swarm* swarm = find(row.swarm)) swarm->ledger.restore(std::move(row));
+    if (Swarm* swarm = find(row.swarm)) swarm->ledger.tables().load(std::move(row));
   // History evicts in insertion order, across all keys.
   std::ranges::stable_sort(recovered.history, {}, &HistoryRow::version);
   for (const HistoryRow& row : recovered.history) {
@@ -54,6 +54,8 @@ void SwarmMap::load(CoordinatorState recovered, RecordTables records) {
   }
   for (auto next = swarms_.begin(); next != swarms_.end();) {
     Swarm& swarm = *(next++)->second;
+    if (swarm.ledger.state().row().aux_outdated)
+      swarm.ledger.tables().erase_tables(SideTable::kErasedAfterOlderRelease);
     swarm.views.restore();
     if (swarm.ledger.state().row().deleted) retire(swarm);
   }

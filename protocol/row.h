@@ -43,14 +43,11 @@ enum class AuxTable : char {
   kBlockedEntities = 'b',
   kTrailGaps = 't',
   kTaskStarts = 'q',
-  // Has the row "" while the swarm needs kTaskGroupsStoreFormat, and others for
-  // kSettingsStoreFormat.
   kTaskFormat = 'x',
   kSchedules = 'z',
   kEphemeralWriters = 'w'
 };
-// Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
-// is not sent to replicas. The component that owns the table encodes the value.
+// A row of a side table; see protocol/side_tables.h.
 struct AuxRow {
   SwarmId swarm;
   AuxTable table;

@@ -14,6 +14,7 @@
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
+#include "protocol/side_tables.h"
 #include "protocol/token_identity.h"
 #include "runtime/alarms.h"
 #include "runtime/io/host.h"
@@ -39,7 +40,7 @@ namespace waggle {
 // reconnect after the store is opened again would be a quorum.
 struct UnstoredMembers {
   std::map<SwarmId, SwarmRow> swarms;
-  std::map<std::pair<SwarmId, std::string>, AuxRow> members;
+  std::map<std::tuple<SwarmId, AuxTable, std::string>, AuxRow> members;
 };
 
 namespace {
@@ -72,8 +73,8 @@ class ReadOnlyJournal final : public StoreJournal {
         return Progress::kUnknown;
       if (const auto* swarm = std::get_if<SwarmRow>(&row)) unstored_.swarms[swarm->swarm] = *swarm;
       if (const auto* aux = std::get_if<AuxRow>(&row);
-          aux != nullptr && aux->table == AuxTable::kMembers)
-        unstored_.members.insert_or_assign({aux->swarm, aux->key}, *aux);
+          aux != nullptr && side_table(aux->table).has(SideTable::kKeptWhileReadOnly))
+        unstored_.members.insert_or_assign({aux->swarm, aux->table, aux->key}, *aux);
     }
     return Progress::kDone;
   }

@@ -3,13 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/bytes.h"
-#include "base/limits.h"
-
 namespace waggle::agent_core {
 namespace {
 
-constexpr std::size_t kSavedVersionBytesMax = std::size_t{4} << 20;
+constexpr std::size_t kSavedVersionBytesMax = side_table(AuxTable::kReceivedVersions).bytes;
 constexpr std::size_t kSavedVersionOverhead = 160;
 // This row exists if the directory has stored versions from its start. Reserved keys have none.
 constexpr std::string_view kCompleteMark = "~";
@@ -35,41 +32,30 @@ bool lower_floor(std::optional<EarlierVersion>& floor, const EarlierVersion& ver
 
 }  // namespace
 
-std::string encode_earlier_version(const EarlierVersion& version) {
-  ByteWriter out;
-  out.fixed64(version.seen.epoch.value());
-  out.number(version.seen.revision.value());
-  out.u8(version.absent ? 1 : 0);
-  for (const std::string& name : version.field) out.string(name);
-  return out.take();
+void layout(Fields& fields, EarlierVersion& version) {
+  fields.fixed(version.seen.epoch);
+  fields.number(version.seen.revision);
+  fields.byte(version.absent);
+  fields.series(version.field, [&](std::string& name) { fields.string(name); });
 }
 
-EarlierVersion decode_earlier_version(std::string_view bytes) {
-  ByteReader in("received version", bytes);
-  EarlierVersion version;
-  version.seen.epoch = Epoch(in.fixed64());
-  version.seen.revision = Revision(in.number(limits::kNumberMax));
-  version.absent = in.u8() != 0;
-  while (!in.failed() && in.remaining() > 0) version.field.emplace_back(in.string(in.remaining()));
-  return in.failed() ? EarlierVersion() : version;
-}
-
-EarlierVersionStore::EarlierVersionStore(Step& step, const Cursor& replica,
-                                         const std::vector<AuxRow>& stored)
+EarlierVersionStore::EarlierVersionStore(Step& step, const Cursor& replica)
     : step_(step), any_dirty_(step.options().stored && !replica.epoch) {
   bool marked = !replica.epoch;
-  for (const AuxRow& row : stored) {
-    if (row.table != AuxTable::kReceivedVersions) continue;
-    marked = marked || row.key == kCompleteMark;
-    if (row.key == kCompleteMark) continue;
-    const EarlierVersion version = decode_earlier_version(row.value);
-    if (row.key.empty()) {
+  step.tables().restore(AuxTable::kReceivedVersions, [&](const std::string& key,
+                                                         const std::string& row) {
+    // Without its row a key would count as never received. No existing key satisfies revision 0.
+    const EarlierVersion version = decode_fields<EarlierVersion>(row).value_or(EarlierVersion());
+    if (key == kCompleteMark) {
+      marked = true;
+    } else if (key.empty()) {
       floor_ = stored_floor_ = version;
-      continue;
+    } else {
+      bytes_ += saved_bytes(Key(key), version);
+      saved_.emplace(Key(key), Saved{version, version.seen});
     }
-    bytes_ += saved_bytes(Key(row.key), version);
-    saved_.emplace(Key(row.key), Saved{version, version.seen});
-  }
+    return true;
+  });
   // Under a release that stored none, the application may have received any version.
   if (!marked) lower_floor(floor_, {.seen = {}, .absent = true});
 }
@@ -101,7 +87,7 @@ void EarlierVersionStore::save(const Key& key, EarlierVersion version) {
 
 void EarlierVersionStore::save_floor(const EarlierVersion& version) {
   if (step_.options().stored && lower_floor(stored_floor_, version))
-    write_row({}, encode_earlier_version(stored_floor_.value_or(version)));
+    write_row({}, stored_floor_.value_or(version));
 }
 
 void EarlierVersionStore::forget(const Key& key, const EarlierVersion& version) {
@@ -118,7 +104,7 @@ void EarlierVersionStore::forget_older_half() {
     const auto gone = saved_.extract(*oldest);
     bytes_ -= saved_bytes(gone.key(), gone.mapped().version);
     forget(gone.key(), gone.mapped().version);
-    if (gone.mapped().stored) write_row(gone.key(), {});
+    step_.tables().erase(AuxTable::kReceivedVersions, gone.key().value());
   }
 }
 
@@ -133,12 +119,12 @@ void EarlierVersionStore::rebase(Epoch epoch, const std::function<Revision(Epoch
   if (floor_) move_to_epoch(floor_->seen);
   if (!stored_floor_) return;
   move_to_epoch(stored_floor_->seen);
-  write_row({}, encode_earlier_version(*stored_floor_));
+  write_row({}, *stored_floor_);
 }
 
 void EarlierVersionStore::flush() {
   if (!std::exchange(any_dirty_, false)) return;
-  if (saved_.empty() && !floor_) write_row(Key(kCompleteMark), encode_earlier_version({}));
+  if (saved_.empty() && !floor_) write_row(Key(kCompleteMark), {});
   for (auto& [key, saved] : saved_)
     if (saved.dirty) store(key, saved);
 }
@@ -146,12 +132,11 @@ void EarlierVersionStore::flush() {
 void EarlierVersionStore::store(const Key& key, Saved& saved) {
   saved.stored = saved.version.seen;
   saved.dirty = false;
-  write_row(key, encode_earlier_version(saved.version));
+  write_row(key, saved.version);
 }
 
-void EarlierVersionStore::write_row(const Key& key, std::string value) {
-  step_.rows().emplace_back(
-      AuxRow{step_.options().swarm, AuxTable::kReceivedVersions, key.value(), std::move(value)});
+void EarlierVersionStore::write_row(const Key& key, const EarlierVersion& version) {
+  step_.tables().put(AuxTable::kReceivedVersions, key.value(), encode_fields(version));
 }
 
 }  // namespace waggle::agent_core

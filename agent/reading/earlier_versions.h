@@ -27,14 +27,12 @@ struct EarlierVersion {
   friend bool operator==(const EarlierVersion&, const EarlierVersion&) = default;
 };
 
-[[nodiscard]] std::string encode_earlier_version(const EarlierVersion& version);
-// Invalid bytes give revision 0, which no existing key satisfies.
-[[nodiscard]] EarlierVersion decode_earlier_version(std::string_view bytes);
+void layout(Fields& fields, EarlierVersion& version);
 
 class EarlierVersionStore {
  public:
   // `replica`: the cursor of the stored replica.
-  EarlierVersionStore(Step& step, const Cursor& replica, const std::vector<AuxRow>& stored);
+  EarlierVersionStore(Step& step, const Cursor& replica);
 
   // Null if the application cannot have received the key.
   [[nodiscard]] const EarlierVersion* find(const Key& key) const;
@@ -58,7 +56,7 @@ class EarlierVersionStore {
   };
 
   void store(const Key& key, Saved& saved);
-  void write_row(const Key& key, std::string value);
+  void write_row(const Key& key, const EarlierVersion& version);
   void forget_older_half();
 
   Step& step_;

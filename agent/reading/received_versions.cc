@@ -28,13 +28,13 @@ bool may_have_units(const Record& record) {
 }  // namespace
 
 ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower,
-                                   const View& view, const std::vector<AuxRow>& stored)
+                                   const View& view)
     : step_(step),
       link_(link),
       follower_(follower),
       view_(view),
       values_(view.replica(), [&follower](const Key& key) { return follower.covers(key); }),
-      earlier_(step, view.replica().cursor(), stored),
+      earlier_(step, view.replica().cursor()),
       prune_at_(kAbsentKeysKept) {
   step.add_filter(*this);
 }

@@ -69,8 +69,7 @@ enum class Reception : std::uint8_t {
 
 class ReceivedVersions final : public Component, public DeliveryFilter {
  public:
-  ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view,
-                   const std::vector<AuxRow>& stored);
+  ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view);
 
   // The revision is given for kVersion and kTakenBack.
   using Listener =

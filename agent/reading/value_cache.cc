@@ -2,28 +2,34 @@
 
 #include <algorithm>
 
-#include "base/bytes.h"
-
 namespace waggle::agent_core {
 namespace {
 
-constexpr std::size_t kCacheBytes = std::size_t{32} << 20;
+constexpr std::size_t kCacheBytes = side_table(AuxTable::kCachedValues).bytes;
 
 std::size_t cost_of(const Key& key, const std::string& bytes) {
   constexpr std::size_t kOverhead = 192;
   return kOverhead + key.value().size() + bytes.size();
 }
 
+struct CacheRowKey {
+  Hash128 hash;
+  std::string key;
+};
+
+void layout(Fields& fields, CacheRowKey& name) {
+  fields.fixed(name.hash);
+  fields.rest(name.key);
+}
+
 }  // namespace
 
-ValueCache::ValueCache(Step& step, std::vector<AuxRow>& stored) : step_(step) {
-  for (AuxRow& row : stored) {
-    if (row.table != AuxTable::kCachedValues) continue;
-    ByteReader in("cached value", row.key);
-    const Hash128 hash{in.fixed64(), in.fixed64()};
-    insert({Key(in.take(in.remaining())), hash}, std::move(row.value));
-  }
-  std::erase_if(stored, [](const AuxRow& row) { return row.table == AuxTable::kCachedValues; });
+ValueCache::ValueCache(Step& step) : step_(step) {
+  step.tables().restore(AuxTable::kCachedValues, [this](const std::string& row, std::string bytes) {
+    const Result<CacheRowKey> name = decode_fields<CacheRowKey>(row);
+    if (name) insert({Key(name->key), name->hash}, std::move(bytes));
+    return name.has_value();
+  });
 }
 
 const std::string* ValueCache::find(const Key& key, const Stub& stub) {
@@ -36,7 +42,9 @@ const std::string* ValueCache::find(const Key& key, const Stub& stub) {
 
 void ValueCache::add(const Key& key, const Stub& stub, std::string bytes) {
   if (find(key, stub) != nullptr) return;
-  if (step_.options().stored) store({key, stub.hash}, bytes);
+  if (step_.options().stored)
+    step_.tables().put(AuxTable::kCachedValues, encode_fields(CacheRowKey{stub.hash, key.value()}),
+                       bytes);
   insert({key, stub.hash}, std::move(bytes));
   while (bytes_ > kCacheBytes) erase(by_use_.begin()->second);
 }
@@ -60,17 +68,9 @@ void ValueCache::insert(Name name, std::string bytes) {
 ValueCache::Values::iterator ValueCache::erase(Values::iterator value) {
   bytes_ -= cost_of(value->first.first, value->second.bytes);
   by_use_.erase(value->second.used);
-  store(value->first, {});
+  const auto& [key, hash] = value->first;
+  step_.tables().erase(AuxTable::kCachedValues, encode_fields(CacheRowKey{hash, key.value()}));
   return values_.erase(value);
-}
-
-void ValueCache::store(const Name& name, std::string bytes) {
-  ByteWriter key;
-  key.fixed64(name.second.high);
-  key.fixed64(name.second.low);
-  key.raw(name.first.value());
-  step_.rows().emplace_back(
-      AuxRow{step_.options().swarm, AuxTable::kCachedValues, key.take(), std::move(bytes)});
 }
 
 }  // namespace waggle::agent_core

@@ -17,8 +17,7 @@ namespace waggle::agent_core {
 
 class ValueCache {
  public:
-  // Takes its rows out of `stored`.
-  ValueCache(Step& step, std::vector<AuxRow>& stored);
+  explicit ValueCache(Step& step);
 
   [[nodiscard]] bool empty() const { return values_.empty(); }
   // Returns null if the value is not cached. The pointer is valid until the next change.
@@ -38,7 +37,6 @@ class ValueCache {
 
   void insert(Name name, std::string bytes);
   Values::iterator erase(Values::iterator value);
-  void store(const Name& name, std::string bytes);
 
   Step& step_;
   Values values_;

@@ -40,9 +40,8 @@ Error not_cached(const Key& key) {
 
 }  // namespace
 
-ValueLoader::ValueLoader(Step& step, SessionLink& link, Follower& follower, Outbox& outbox,
-                         std::vector<AuxRow>& stored)
-    : step_(step), link_(link), follower_(follower), outbox_(outbox), cache_(step, stored) {
+ValueLoader::ValueLoader(Step& step, SessionLink& link, Follower& follower, Outbox& outbox)
+    : step_(step), link_(link), follower_(follower), outbox_(outbox), cache_(step) {
   step.add_filter(*this);
 }
 

@@ -26,8 +26,7 @@ namespace waggle::agent_core {
 
 class ValueLoader final : public Service, public DeliveryFilter {
  public:
-  ValueLoader(Step& step, SessionLink& link, Follower& follower, Outbox& outbox,
-              std::vector<AuxRow>& stored);
+  ValueLoader(Step& step, SessionLink& link, Follower& follower, Outbox& outbox);
 
   // Fails if the values that the read needs cannot be fetched now.
   [[nodiscard]] Status check(const ReadDone& read);

@@ -20,7 +20,8 @@ void OfferBases::RecentBases::set(const Key& key, const Base& base) {
 
 OfferBases::Base& OfferBases::RecentBases::insert(const Key& key, const Base& base) {
   recent_bytes_ += key.value().size();
-  if (recent_.size() == limits::kOffersPerAgent || recent_bytes_ > limits::kOfferBytes) {
+  constexpr SideTable kTable = side_table(AuxTable::kReports);
+  if (recent_.size() == kTable.entries / 2 || recent_bytes_ > kTable.bytes / 2) {
     for (const auto& [dropped, old] : older_) on_change(dropped, nullptr);
     older_ = std::exchange(recent_, {});
     recent_bytes_ = key.value().size();
@@ -38,33 +39,21 @@ void OfferBases::RecentBases::go_back(Revision end) {
     }
 }
 
-void OfferBases::write_base(ByteWriter& out, const Base& base) {
-  out.number(base.based_on.value());
-  out.number(std::to_underlying(base.basis.source));
-  out.number(base.basis.absent_at.value());
-  out.fixed64(base.basis.own.incarnation.value());
-  out.number(base.basis.own.seq.value());
-  out.fixed64(base.reported.high);
-  out.fixed64(base.reported.low);
-  out.fixed64(base.basis.since.bits);
-  out.number(base.basis.since_head.value());
-  out.number(base.lost_to.value());
-  if (base.basis.last_write) out.number(base.basis.last_write.value());
-}
-
-OfferBases::Base OfferBases::read_base(ByteReader& in) {
-  const auto revision = [&] { return Revision(in.number(limits::kNumberMax)); };
-  Base base{revision(),
-            {in.enumerator(OfferBasis::Source::kExplicit),
-             revision(),
-             {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
-            {in.fixed64(), in.fixed64()}};
-  // An older version did not store them.
-  base.basis.since = {in.at_end() ? 1 : in.fixed64()};
-  base.basis.since_head = in.at_end() ? std::max(base.based_on, base.basis.absent_at) : revision();
-  if (!in.at_end()) base.lost_to = revision();
-  if (!in.at_end()) base.basis.last_write = Seq(in.number(limits::kNumberMax));
-  return base;
+void layout(Fields& fields, OfferBases::Base& base) {
+  OfferBasis& basis = base.basis;
+  fields.number(base.based_on);
+  fields.number(basis.source, OfferBasis::Source::kExplicit);
+  fields.number(basis.absent_at);
+  fields.fixed(basis.own.incarnation);
+  fields.number(basis.own.seq);
+  fields.fixed(base.reported);
+  // Older releases did not store the rest.
+  if (fields.reads()) basis.since = {1};
+  if (fields.reads()) basis.since_head = std::max(base.based_on, basis.absent_at);
+  if (fields.has_more()) fields.fixed(basis.since);
+  if (fields.has_more()) fields.number(basis.since_head);
+  if (fields.has_more()) fields.number(base.lost_to);
+  if (fields.has_more(bool{basis.last_write})) fields.number(basis.last_write);
 }
 
 void OfferBases::restore() {
@@ -72,38 +61,37 @@ void OfferBases::restore() {
   reports_.on_change = [this](const std::string& key, const Base* base) {
     if (base == nullptr) store(key, nullptr);
   };
-  for (const AuxRow& row : std::exchange(stored_, {})) {
-    ByteReader in("report base", row.value);
-    const Base base = read_base(in);
-    if (row.table == AuxTable::kReports && !in.failed()) reports_.set(Key(row.key), base);
-  }
+  step_.tables().restore<Base>(AuxTable::kReports,
+                               [this](const std::string& key, const Base& base) {
+                                 reports_.set(Key(key), base);
+                                 return true;
+                               });
   reports_.on_change = std::bind_front(&OfferBases::store, this);
 }
 
 // The row is written before the report is sent, but not synced. If a power failure loses it, the
 // report counts as changed once more.
 void OfferBases::store(const std::string& key, const Base* base) {
-  ByteWriter out;
   if (step_.resumable()) {
-    if (base != nullptr) write_resumable_base(out, *base);
+    ByteWriter out;
+    Base saved = base != nullptr ? *base : Base();
+    if (base != nullptr) resumable_base(Fields(out), saved);
     step_.save(ResumeEntry::Kind::kReport, key, out.take());
-    return;
+  } else if (base != nullptr) {
+    step_.tables().put(AuxTable::kReports, key, encode_fields(*base));
+  } else {
+    step_.tables().erase(AuxTable::kReports, key);
   }
-  if (base != nullptr) write_base(out, *base);
-  step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kReports, key, out.take()});
 }
 
-void OfferBases::write_resumable_base(ByteWriter& out, const Base& base) const {
-  out.fixed64(link_.epoch().value());
-  write_base(out, base);
-}
-
-OfferBases::Base OfferBases::read_resumed_base(ByteReader& in) const {
-  const Revision end = link_.end_of(Epoch(in.fixed64()));
-  Base base = read_base(in);
+void OfferBases::resumable_base(Fields fields, Base& base) const {
+  Epoch epoch = link_.epoch();
+  fields.fixed(epoch);
+  layout(fields, base);
+  if (!fields.reads()) return;
+  const Revision end = link_.end_of(epoch);
   go_back(end, base.based_on, base.basis);
   if (base.lost_to > end) base.lost_to = {};
-  return base;
 }
 
 // An older coordinator cannot tell the next agent whether a round has used the offer.
@@ -112,7 +100,8 @@ void OfferBases::save_offer(const Key& key, const Offer& offer) {
   if (link_.supports(kFeatureOfferFates)) {
     out.number(offer.hlc.bits);
     out.number(offer.serial.bits);
-    write_resumable_base(out, {offer.based_on, offer.basis});
+    Base base{offer.based_on, offer.basis};
+    resumable_base(Fields(out), base);
   }
   step_.save(ResumeEntry::Kind::kOffer, key.value(), out.take());
 }
@@ -123,7 +112,8 @@ Status OfferBases::resume_offer(std::string_view state, Offer& offer) const {
   ByteReader in("resume", state);
   offer.hlc = {in.number(INT64_MAX)};
   offer.serial = {in.number(INT64_MAX)};
-  const Base base = read_resumed_base(in);
+  Base base;
+  resumable_base(Fields(in), base);
   if (offer.hlc == Hlc{} || base.basis.since != Hlc{}) in.fail("it is not the state of an offer");
   offer.based_on = base.based_on;
   offer.basis = base.basis;
@@ -132,9 +122,10 @@ Status OfferBases::resume_offer(std::string_view state, Offer& offer) const {
 
 void OfferBases::resume_reports(const ResumeEntry& entry) {
   ByteReader in("resumed report", entry.state);
-  const Result<Base> base = in.finish(read_resumed_base(in));
-  if (!base) return step_.deliver(Alarm{base.error().text});
-  for (const std::string& key : entry.names) reports_.set(Key(key), *base);
+  Base base;
+  resumable_base(Fields(in), base);
+  if (const Status valid = in.finish(); !valid) return step_.deliver(Alarm{valid.error().text});
+  for (const std::string& key : entry.names) reports_.set(Key(key), base);
 }
 
 OwnThrough OfferBases::last_own_write(const Key& key) const {

@@ -21,13 +21,8 @@ namespace waggle::agent_core {
 class OfferBases {
  public:
   OfferBases(Step& step, const SessionLink& link, const Follower& follower, const View& view,
-             const ReceivedVersions& received, std::vector<AuxRow> stored)
-      : step_(step),
-        link_(link),
-        follower_(follower),
-        view_(view),
-        received_(received),
-        stored_(std::move(stored)) {}
+             const ReceivedVersions& received)
+      : step_(step), link_(link), follower_(follower), view_(view), received_(received) {}
 
   // Reads the stored bases. Call it in the first step.
   void restore();
@@ -82,11 +77,9 @@ class OfferBases {
   [[nodiscard]] Base base_of(const OfferCommand& command);
   [[nodiscard]] Base report_base(const OfferCommand& command, const StateRequest& request);
   [[nodiscard]] OwnThrough last_own_write(const Key& key) const;
-  static void write_base(ByteWriter& out, const Base& base);
-  [[nodiscard]] static Base read_base(ByteReader& in);
+  friend void layout(Fields& fields, Base& base);
   // With the epoch, since a restore may come before the next agent.
-  void write_resumable_base(ByteWriter& out, const Base& base) const;
-  [[nodiscard]] Base read_resumed_base(ByteReader& in) const;
+  void resumable_base(Fields fields, Base& base) const;
   void store(const std::string& key, const Base* base);
 
   Step& step_;
@@ -94,7 +87,6 @@ class OfferBases {
   const Follower& follower_;
   const View& view_;
   const ReceivedVersions& received_;
-  std::vector<AuxRow> stored_;  // until restore()
   RecentBases reports_;
 };
 

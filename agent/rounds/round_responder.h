@@ -18,15 +18,14 @@ namespace waggle::agent_core {
 class RoundResponder final : public Component {
  public:
   RoundResponder(Step& step, SessionLink& link, Follower& follower, const View& view,
-                 const ReceivedVersions& received, Submitter& submitter, StandingOffers& offers,
-                 std::vector<AuxRow> stored)
+                 const ReceivedVersions& received, Submitter& submitter, StandingOffers& offers)
       : step_(step),
         link_(link),
         follower_(follower),
         submitter_(submitter),
         offers_(offers),
         sender_(link),
-        bases_(step, link, follower, view, received, std::move(stored)),
+        bases_(step, link, follower, view, received),
         epoch_(follower.replica().cursor().epoch) {}
 
   void offer(const OfferCommand& command);

@@ -11,11 +11,38 @@
 #include "protocol/tree_keys.h"
 #include "resolver/returned_value.h"
 
+namespace waggle {
+
+void layout(Fields& fields, KeptRefusal& write) {
+  Outcome& outcome = write.settled.outcome;
+  fields.number(write.number, limits::kNumberMax);
+  fields.fixed(write.settled.incarnation);
+  fields.number(write.settled.seq);
+  fields.number(outcome.revision);
+  fields.byte(outcome.code);
+  fields.byte(outcome.reason);
+  fields.byte(outcome.conflict);
+  fields.string(outcome.key);
+  fields.string(outcome.text);
+  fields.string(write.settled.returned_key);
+  fields.list(write.operations, [&](auto& operation) {
+    fields.string(operation.first);
+    fields.string(operation.second);
+  });
+  if (!fields.has_more(outcome.returned.has_value())) return;
+  Register& returned = outcome.returned ? *outcome.returned : outcome.returned.emplace();
+  fields.byte(returned.content);
+  fields.rest(returned.bytes);
+}
+
+}  // namespace waggle
+
 namespace waggle::agent_core {
 namespace {
 
-constexpr std::size_t kRefusalsMax = 10'000;
-constexpr std::size_t kKeptRefusalBytes = std::size_t{64} << 20;
+constexpr std::size_t kRefusalsMax = side_table(AuxTable::kRefusedWork).entries;
+constexpr std::size_t kKeptRefusalBytes = side_table(AuxTable::kRefusedWork).bytes;
+constexpr const char* kLastNumberRow = "0";
 constexpr std::size_t kRecentRefusalBytes = std::size_t{4} << 20;
 
 bool is_node_edit(const std::vector<Entry>& entries) {
@@ -73,56 +100,6 @@ std::size_t refusal_bytes(const KeptRefusal& write) {
 
 }  // namespace
 
-std::string encode_refusal(const KeptRefusal& write) {
-  const Outcome& outcome = write.settled.outcome;
-  ByteWriter out;
-  out.number(write.number);
-  out.fixed64(write.settled.incarnation.value());
-  out.number(write.settled.seq.value());
-  out.number(outcome.revision.value());
-  out.u8(std::to_underlying(outcome.code));
-  out.u8(std::to_underlying(outcome.reason));
-  out.u8(std::to_underlying(outcome.conflict));
-  out.string(outcome.key.value());
-  out.string(outcome.text);
-  out.string(write.settled.returned_key.value());
-  out.number(write.operations.size());
-  for (const auto& [key, verb] : write.operations) {
-    out.string(key.value());
-    out.string(verb);
-  }
-  if (outcome.returned) {
-    out.u8(std::to_underlying(outcome.returned->content));
-    out.raw(outcome.returned->bytes);
-  }
-  return out.take();
-}
-
-Result<KeptRefusal> decode_refusal(std::string_view bytes) {
-  ByteReader in("refused write", bytes);
-  const auto text = [&] { return std::string(in.string(in.remaining())); };
-  KeptRefusal write;
-  Outcome& outcome = write.settled.outcome;
-  write.number = in.number(limits::kNumberMax);
-  write.settled.incarnation = Incarnation(in.fixed64());
-  write.settled.seq = Seq(in.number(limits::kNumberMax));
-  outcome.revision = Revision(in.number(limits::kNumberMax));
-  outcome.code = static_cast<Code>(in.u8());
-  outcome.reason = static_cast<Reason>(in.u8());
-  outcome.conflict = static_cast<ConflictKind>(in.u8());
-  outcome.key = Key(text());
-  outcome.text = text();
-  write.settled.returned_key = Key(text());
-  write.operations.resize(in.number(limits::kGroupEntries));
-  for (auto& [key, verb] : write.operations) {
-    key = Key(text());
-    verb = text();
-  }
-  if (!in.failed() && !in.at_end())
-    outcome.returned = {static_cast<ContentType>(in.u8()), std::string(in.take(in.remaining()))};
-  return in.finish(std::move(write));
-}
-
 void hand_back_if_needed(const Pending& write, WriteSettled& settled) {
   if (must_hand_back(write, settled.outcome)) hand_back(write.mutation.entries, settled);
 }
@@ -138,17 +115,18 @@ KeptRefusal RefusedWork::Refusals::take(const std::deque<KeptRefusal>::iterator&
   return taken;
 }
 
-RefusedWork::RefusedWork(Step& step, const Outbox& outbox, const std::vector<AuxRow>& stored)
-    : step_(step), outbox_(outbox) {
+RefusedWork::RefusedWork(Step& step, const Outbox& outbox) : step_(step), outbox_(outbox) {
   if (!step.options().stored) return;
   step.add_filter(*this);
-  for (const AuxRow& row : stored) {
-    if (row.table != AuxTable::kRefusedWork) continue;
-    if (row.key == "0")
-      last_number_ = parse_number<std::uint64_t>(row.value).value_or(0);
-    else if (Result<KeptRefusal> write = decode_refusal(row.value))
-      kept_.add(*std::move(write));
-  }
+  step.tables().restore(AuxTable::kRefusedWork,
+                        [this](const std::string& key, const std::string& row) {
+                          Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
+                          if (key == kLastNumberRow)
+                            last_number_ = parse_number<std::uint64_t>(row).value_or(0);
+                          else if (write)
+                            kept_.add(*std::move(write));
+                          return key == kLastNumberRow || write.has_value();
+                        });
   std::ranges::sort(kept_.writes, {}, &KeptRefusal::number);
 }
 
@@ -182,21 +160,20 @@ void RefusedWork::keep(KeptRefusal write) {
     write.settled.incarnation = first.incarnation;
     write.settled.seq = first.seq;
   }
-  store(0, std::to_string(last_number_));
-  store(write.number, encode_refusal(write));
+  step_.tables().put(AuxTable::kRefusedWork, kLastNumberRow, std::to_string(last_number_));
+  step_.tables().put(AuxTable::kRefusedWork, std::to_string(write.number), encode_fields(write));
   kept_.add(std::move(write));
   while (kept_.writes.size() > kRefusalsMax || kept_.bytes > kKeptRefusalBytes) {
-    store(kept_.take(kept_.writes.begin()).number, {});
+    dismiss(kept_.writes.begin());
     if (!step_.counters().contains("refused_writes_dropped"))
       step_.deliver(Alarm{"too many refused writes are kept, so the oldest are dropped"});
     step_.count("refused_writes_dropped");
   }
 }
 
-void RefusedWork::store(std::uint64_t number, std::string value) {
-  step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kRefusedWork,
-                                   std::to_string(number), std::move(value)});
-  step_.require_sync();
+KeptRefusal RefusedWork::dismiss(const std::deque<KeptRefusal>::iterator& write) {
+  step_.tables().erase(AuxTable::kRefusedWork, std::to_string(write->number));
+  return kept_.take(write);
 }
 
 bool RefusedWork::on_command(const Command& command) {
@@ -213,8 +190,7 @@ bool RefusedWork::on_command(const Command& command) {
     }
   } else if (call->dismiss != 0) {
     const auto write = std::ranges::find(kept_.writes, call->dismiss, &KeptRefusal::number);
-    if (write != kept_.writes.end())
-      store(listed.writes.emplace_back(kept_.take(write)).number, {});
+    if (write != kept_.writes.end()) listed.writes = {dismiss(write)};
   } else {
     listed.writes = {kept_.writes.begin(), kept_.writes.end()};
   }

@@ -14,17 +14,18 @@
 #include "agent/writing/outbox.h"
 #include "protocol/calls/writes.h"
 
-namespace waggle::agent_core {
+namespace waggle {
+void layout(Fields& fields, KeptRefusal& write);
+}  // namespace waggle
 
-[[nodiscard]] std::string encode_refusal(const KeptRefusal& write);
-[[nodiscard]] Result<KeptRefusal> decode_refusal(std::string_view bytes);
+namespace waggle::agent_core {
 
 // Adds what was written to the outcome of a refused write, unless its writer still has that.
 void hand_back_if_needed(const Pending& write, WriteSettled& settled);
 
 class RefusedWork final : public Service, private DeliveryFilter {
  public:
-  RefusedWork(Step& step, const Outbox& outbox, const std::vector<AuxRow>& stored);
+  RefusedWork(Step& step, const Outbox& outbox);
 
   [[nodiscard]] const std::deque<KeptRefusal>& kept() const { return kept_.writes; }
   bool on_command(const Command& command) override;
@@ -40,7 +41,7 @@ class RefusedWork final : public Service, private DeliveryFilter {
 
   bool filter(Delivery& delivery) override;
   void keep(KeptRefusal write);
-  void store(std::uint64_t number, std::string value);
+  KeptRefusal dismiss(const std::deque<KeptRefusal>::iterator& write);
 
   Step& step_;
   const Outbox& outbox_;

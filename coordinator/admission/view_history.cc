@@ -9,9 +9,7 @@
 namespace waggle::coord {
 namespace {
 
-// Cursors from before these periods get the whole state.
-constexpr std::size_t kViewPeriodsMax = 256;
-constexpr std::size_t kViewPeriodBytesMax = std::size_t{1} << 20;
+constexpr SideTable kViewPeriods = side_table(AuxTable::kReadRules);
 
 std::string encode_grants(const AccessRules& rules, const SwarmId& swarm) {
   ByteWriter out;
@@ -45,13 +43,19 @@ AccessRules decode_grants(std::string_view grants) {
 
 }  // namespace
 
+void layout(Fields& fields, std::vector<ViewHistory::Period>& periods) {
+  fields.series(periods, [&](ViewHistory::Period& period) {
+    fields.number(period.after);
+    fields.string(period.grants);
+    if (fields.reads()) period.rules = decode_grants(period.grants);
+  });
+}
+
 void ViewHistory::restore() {
-  for (const AuxRow& row : rows_.restore(AuxTable::kReadRules))
-    for (ByteReader in("read rules", row.value); !in.at_end() && !in.failed();) {
-      const Revision after(in.number());
-      const std::string grants(in.string(row.value.size()));
-      periods_.push_back({after, grants, decode_grants(grants)});
-    }
+  tables_.restore<std::vector<Period>>(kViewPeriods.id, [this](const auto&, auto periods) {
+    periods_ = std::move(periods);
+    return true;
+  });
 }
 
 void ViewHistory::record(StepContext& step, const AccessRulesPtr& rules) {
@@ -64,18 +68,14 @@ void ViewHistory::record(StepContext& step, const AccessRulesPtr& rules) {
   if (after) ledger_.commit(std::vector<Change>());
   std::size_t bytes = grants.size();
   for (const Period& period : periods_) bytes += period.grants.size();
-  while (!periods_.empty() && (periods_.size() >= kViewPeriodsMax || bytes > kViewPeriodBytesMax)) {
+  while (!periods_.empty() &&
+         (periods_.size() >= kViewPeriods.entries || bytes > kViewPeriods.bytes)) {
     bytes -= periods_.front().grants.size();
     periods_.erase(periods_.begin());
   }
   periods_.push_back({after, grants, decode_grants(grants)});
-  ByteWriter out;
-  for (const Period& period : periods_) {
-    out.number(period.after.value());
-    out.string(period.grants);
-  }
-  rows_.put(AuxTable::kReadRules, "periods", out.take());
-  rows_.force();
+  tables_.put(kViewPeriods.id, "periods", encode_fields(periods_));
+  tables_.force();
 }
 
 Revision ViewHistory::other_view_through(const Session& session) const {

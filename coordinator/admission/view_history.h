@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
-#include "coordinator/state/deferred_rows.h"
+#include "coordinator/state/ledger.h"
 
 namespace waggle::coord {
 
 class ViewHistory {
  public:
-  ViewHistory(Ledger& ledger, DeferredRows& rows) : ledger_(ledger), rows_(rows) {}
+  ViewHistory(Ledger& ledger) : ledger_(ledger), tables_(ledger.tables()) {}
 
   void restore();
   // Records that these rules apply from now on. Null rules allow everything.
@@ -30,9 +30,10 @@ class ViewHistory {
     std::string grants;  // encoded
     AccessRules rules;
   };
+  friend void layout(Fields& fields, std::vector<Period>& periods);
 
   Ledger& ledger_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   std::vector<Period> periods_;  // oldest first; empty until there are rules
   std::optional<AccessRulesPtr> recorded_;
 };

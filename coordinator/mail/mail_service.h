@@ -34,7 +34,6 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   void sweep() override;
   void on_session_ended(const Session& ended, const Session* successor) override;
   void on_clear() override { mailboxes_.clear(); }
-  void flush() override { mailboxes_.store_deliveries(); }
   void check_invariants() const override { mailboxes_.check_invariants(); }
 
  private:

@@ -101,9 +101,9 @@ void Mailboxes::read(const AgentId& agent, const AwaitQuery& query, QueryResult&
     if (message.expires_wall_millis != 0 && message.expires_wall_millis <= step_.wall_millis())
       return;
     Deliveries& deliveries = deliveries_[key];
-    if (!receive || std::exchange(deliveries.latest, receive) != receive) {
+    if (!receive || std::exchange(deliveries.latest, *receive) != *receive) {
       ++deliveries.count;
-      unstored_.insert(key);
+      ledger_.tables().put(AuxTable::kDeliveries, key.value(), encode_fields(deliveries));
     }
     message.deliveries = deliveries.count;
     record->metadata = to_metadata(message);
@@ -128,7 +128,7 @@ Change Mailboxes::remove(const Key& key, const Record& record, bool acknowledged
   const auto found = mailboxes_.find(address_of(key).agent);
   Mailbox& mailbox = found->second;
   mailbox.ids.erase(record.version);
-  if (deliveries_.erase(key) > 0) unstored_.insert(key);
+  if (deliveries_.erase(key) > 0) ledger_.tables().erase(AuxTable::kDeliveries, key.value());
   mailbox.bytes -= size_of(*record.value);
   quota_used_ -= size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
@@ -165,34 +165,15 @@ void Mailboxes::restore(const Key& key, const Record& record) {
 }
 
 void Mailboxes::restore_deliveries() {
-  for (const AuxRow& row : ledger_.take_restored(AuxTable::kDeliveries)) {
-    const Key key(row.key);
-    ByteReader in("deliveries", row.value);
-    const Deliveries stored{in.number(),
-                            Receive{Incarnation(in.fixed64()), RequestId(in.number())}};
-    if (const RecordPtr record = ledger_.find(key); record && record->live() && !in.failed())
-      deliveries_[key] = stored;
-    else
-      unstored_.insert(key);
-  }
-}
-
-void Mailboxes::store_deliveries() {
-  if (!step_.may_delete()) return;
-  for (const Key& key : std::exchange(unstored_, {})) {
-    ByteWriter out;
-    if (const auto found = deliveries_.find(key); found != deliveries_.end()) {
-      const auto [process, request] = found->second.latest.value_or(Receive());
-      out.number(found->second.count);
-      out.fixed64(process.value());
-      out.number(request.value());
-    }
-    step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kDeliveries, key.value(), out.take()});
-  }
+  ledger_.tables().restore<Deliveries>(
+      AuxTable::kDeliveries, [this](const std::string& key, Deliveries row) {
+        const RecordPtr record = ledger_.find(Key(key));
+        return record && record->live() && deliveries_.emplace(Key(key), row).second;
+      });
 }
 
 void Mailboxes::clear() {
-  for (const auto& [key, deliveries] : std::exchange(deliveries_, {})) unstored_.insert(key);
+  deliveries_.clear();
   mailboxes_.clear();
   instances_.clear();
   expiring_.clear();

@@ -71,14 +71,19 @@ class Mailboxes {
   void restore(const Key& key, const Record& record);
   // Call it after the messages have been restored.
   void restore_deliveries();
-  void store_deliveries();
   void clear();
   void check_invariants() const;
 
  private:
   struct Deliveries {
     std::uint64_t count = 0;
-    std::optional<Receive> latest;
+    Receive latest;
+
+    friend void layout(Fields& fields, Deliveries& row) {
+      fields.number(row.count);
+      fields.fixed(row.latest.first);
+      fields.number(row.latest.second, UINT64_MAX);
+    }
   };
 
   void index(const Key& key, const Record& record, const StoredMessage& message);
@@ -89,7 +94,6 @@ class Mailboxes {
   std::set<AgentId> instances_;
   std::set<std::pair<std::int64_t, Key>> expiring_;  // by wall time
   std::map<Key, Deliveries> deliveries_;
-  std::set<Key> unstored_;  // their rows differ from deliveries_
   std::uint64_t quota_used_ = 0;
 };
 

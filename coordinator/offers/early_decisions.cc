@@ -7,60 +7,61 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
-#include "coordinator/limits.h"
 #include "protocol/detached.h"
 #include "protocol/shape.h"
 
 namespace waggle::coord {
 
-void EarlyDecisions::add(Decision decision, const std::vector<AgentId>& missing) {
+namespace {
+
+struct StoredDecision {
+  EarlyDecisions::Decision decision;
+  std::vector<AgentId> missing;
+};
+
+void layout(Fields& fields, StoredDecision& row) {
+  fields.fixed(row.decision.round);
+  fields.number(row.decision.head);
+  fields.fixed(row.decision.asked);
+  fields.fixed(row.decision.decided);
+  fields.list(row.decision.keys, [&](EarlyDecisions::DecidedKey& key) {
+    fields.string(key.key);
+    fields.number(key.version);
+    fields.fixed(key.content);
+    fields.number(key.detached);
+  });
+  fields.list(row.missing, [&](AgentId& member) { fields.string(member); });
+}
+
+}  // namespace
+
+void EarlyDecisions::add(Decision decision, std::vector<AgentId> missing) {
   if (decision.keys.empty()) return;
   // A decision is dropped with its last missing member, and its keys are searched.
   WAGGLE_CHECK(!missing.empty() && std::ranges::is_sorted(decision.keys, {}, &AskedKey::key));
-  ByteWriter out;
-  out.fixed64(decision.round.value());
-  out.number(decision.head.value());
-  out.fixed64(decision.asked.bits);
-  out.fixed64(decision.decided.bits);
-  out.number(decision.keys.size());
-  for (const DecidedKey& key : decision.keys) {
-    out.string(key.key.value());
-    out.number(key.version.value());
-    out.fixed64(key.content.high);
-    out.fixed64(key.content.low);
-    out.number(key.detached ? 1 : 0);
-  }
-  out.number(missing.size());
-  for (const AgentId& member : missing) out.string(member.value());
+  StoredDecision row{std::move(decision), std::move(missing)};
+  std::string bytes = encode_fields(row);
   const std::string row_key =
-      fmt::format("{:016x}{:016x}", decision.asked.bits, hash128(out.view()).low);
-  rows_.put(AuxTable::kEarlyDecisions, row_key, out.take());
+      fmt::format("{:016x}{:016x}", row.decision.asked.bits, hash128(bytes).low);
+  tables_.put(AuxTable::kEarlyDecisions, row_key, std::move(bytes));
   // The caller is about to hear of the decision, and nothing else may show that it was made.
-  rows_.hasten();
-  insert(row_key, std::move(decision), missing);
+  tables_.hasten();
+  insert(row_key, std::move(row.decision), row.missing);
 }
 
 void EarlyDecisions::restore() {
-  for (const AuxRow& row : rows_.restore(AuxTable::kEarlyDecisions)) {
-    ByteReader in("early decision", row.value);
-    const auto revision = [&in] { return Revision(in.number(limits::kNumberMax)); };
-    Decision decision{RoundId(in.fixed64()), revision(), {in.fixed64()}, {in.fixed64()}, {}};
-    decision.keys.resize(in.number(limits::kRoundKeys));
-    for (DecidedKey& key : decision.keys) {
-      key = {{Key(in.string(limits::kKeyBytes)), revision(), {in.fixed64(), in.fixed64()}},
-             in.number(1) == 1};
-      if (!check_key(key.key.value())) in.fail("invalid key");
-    }
-    std::vector<AgentId> missing(in.count(1));
-    for (AgentId& member : missing) member.assign(in.string(limits::kIdBytes));
-    if (in.failed()) step_.count("unreadable_round_rows");
-    // If the clock was set back, new offers would look older than the decision.
-    if (in.failed() || missing.empty() ||
-        HlcClock::too_far_ahead(decision.decided, step_.wall_millis()))
-      rows_.erase(AuxTable::kEarlyDecisions, row.key);
-    else
-      insert(row.key, std::move(decision), missing);
-  }
+  tables_.restore<StoredDecision>(
+      AuxTable::kEarlyDecisions, [this](const std::string& key, StoredDecision row) {
+        const auto is_valid = [](const AskedKey& asked) {
+          return check_key(asked.key.value()).has_value();
+        };
+        // If the clock was set back, new offers would look older than the decision.
+        if (row.missing.empty() || !std::ranges::all_of(row.decision.keys, is_valid) ||
+            HlcClock::too_far_ahead(row.decision.decided, step_.wall_millis()))
+          return false;
+        insert(key, std::move(row.decision), row.missing);
+        return true;
+      });
 }
 
 void EarlyDecisions::insert(const std::string& row_key, Decision decision,
@@ -73,7 +74,8 @@ void EarlyDecisions::insert(const std::string& row_key, Decision decision,
   const auto kept =
       decisions_.emplace(row_key, Kept{std::move(decision), missing.size(), bytes}).first;
   for (const AgentId& member : missing) missed_.emplace(member, Missed{kept});
-  for (bytes_ += bytes; bytes_ + missed_.size() * kItemBytes > limits::kEarlyDecisionBytes;) {
+  constexpr std::size_t kBytesMax = side_table(AuxTable::kEarlyDecisions).bytes;
+  for (bytes_ += bytes; bytes_ + missed_.size() * kItemBytes > kBytesMax;) {
     // A quarter at a time, so that the scan is rare.
     const std::string last = std::next(decisions_.begin(), std::ssize(decisions_) / 4)->first;
     for (auto next = missed_.begin(); next != missed_.end();)
@@ -84,7 +86,7 @@ void EarlyDecisions::insert(const std::string& row_key, Decision decision,
 EarlyDecisions::ByMember::iterator EarlyDecisions::erase(ByMember::iterator missed) {
   if (const auto decision = missed->second.decision; --decision->second.missing == 0) {
     bytes_ -= decision->second.bytes;
-    rows_.erase(AuxTable::kEarlyDecisions, decision->first);
+    tables_.erase(AuxTable::kEarlyDecisions, decision->first);
     decisions_.erase(decision);
     WAGGLE_CHECK(decisions_.empty() == (bytes_ == 0) &&
                  decisions_.empty() == (missed_.size() == 1));

@@ -31,9 +31,9 @@ class EarlyDecisions final : public SwarmService {
     [[nodiscard]] std::uint64_t latest_millis() const { return std::max(asked, decided).millis(); }
   };
 
-  EarlyDecisions(StepContext& step, DeferredRows& rows) : step_(step), rows_(rows) {}
+  EarlyDecisions(StepContext& step, SideTables& tables) : step_(step), tables_(tables) {}
 
-  void add(Decision decision, const std::vector<AgentId>& missing);
+  void add(Decision decision, std::vector<AgentId> missing);
   [[nodiscard]] bool misses(const AgentId& member, RoundId round) const;
   // The outcome of an offer in the member's answer to `round`, if a decision has spent it.
   [[nodiscard]] std::optional<SpentOffers::Spent> outcome_of(const AgentId& member, RoundId round,
@@ -62,7 +62,7 @@ class EarlyDecisions final : public SwarmService {
   ByMember::iterator erase(ByMember::iterator missed);
 
   StepContext& step_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   Decisions decisions_;
   ByMember missed_;
   std::size_t bytes_ = 0;

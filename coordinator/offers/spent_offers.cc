@@ -16,6 +16,7 @@ namespace {
 // DO NOT CHANGE the bits.
 constexpr std::uint8_t kSpentTook = 1;
 constexpr std::uint8_t kSpentNewDecision = 2;
+constexpr std::size_t kSpentOfferBytes = side_table(AuxTable::kSpentOffers).bytes;
 constexpr std::size_t kSpentRowBytes = std::size_t{256} << 10;
 constexpr std::size_t kObsoleteLogBytes = std::size_t{1} << 20;
 
@@ -149,8 +150,8 @@ void SpentOffers::evict() {
     (is_absent ? absent : connected).emplace(member->second.last_used, member);
     if (is_absent) absent_bytes += member->second.bytes;
   }
-  while (bytes_ > limits::kSpentOfferBytes / 4 * 3) {
-    const bool is_absent = absent_bytes > limits::kSpentOfferBytes / 2;
+  while (bytes_ > kSpentOfferBytes / 4 * 3) {
+    const bool is_absent = absent_bytes > kSpentOfferBytes / 2;
     ByAge& group = is_absent ? absent : connected;
     const auto member = group.extract(group.begin()).mapped();
     if (is_absent) absent_bytes -= member->second.bytes;
@@ -163,14 +164,14 @@ void SpentOffers::evict() {
 // ---- storage -----------------------------------------------------------------------------------
 
 void SpentOffers::flush() {
-  if (bytes_ > limits::kSpentOfferBytes) evict();
-  WAGGLE_CHECK(bytes_ <= limits::kSpentOfferBytes && members_.empty() == (bytes_ == 0));
+  if (bytes_ > kSpentOfferBytes) evict();
+  WAGGLE_CHECK(bytes_ <= kSpentOfferBytes && members_.empty() == (bytes_ == 0));
   end_row();
   // On a full disk, a rewrite would use the reserve for deletions.
-  const std::size_t allowed = step_.writable() ? kObsoleteLogBytes : limits::kSpentOfferBytes;
+  const std::size_t allowed = step_.writable() ? kObsoleteLogBytes : kSpentOfferBytes;
   if (bytes_ > 0 && logged_bytes_ <= 4 * bytes_ + allowed) return;
   for (std::string& key : std::exchange(row_keys_, {}))
-    rows_.erase(AuxTable::kSpentOffers, std::move(key));
+    tables_.erase(AuxTable::kSpentOffers, std::move(key));
   logged_bytes_ = 0;
   for (const auto& [process, member] : members_)
     for (const auto& [key, spent] : member.entries) append(process, spent);
@@ -201,15 +202,17 @@ void SpentOffers::append(const Process& process, const Spent& spent) {
 void SpentOffers::end_row() {
   if (row_.view().empty()) return;
   row_keys_.push_back(fmt::format("{:08x}", row_keys_.size()));
-  rows_.put(AuxTable::kSpentOffers, row_keys_.back(), std::string(row_.view()));
+  tables_.put(AuxTable::kSpentOffers, row_keys_.back(), std::string(row_.view()));
   row_.clear();
 }
 
 void SpentOffers::restore() {
-  for (AuxRow& row : rows_.restore(AuxTable::kSpentOffers)) {
-    read_row(row.value);
-    row_keys_.push_back(std::move(row.key));
-  }
+  // The rows are numbered without gaps, so an unreadable one stays until the log is rewritten.
+  tables_.restore(AuxTable::kSpentOffers, [this](const std::string& key, const std::string& row) {
+    read_row(row);
+    row_keys_.push_back(key);
+    return true;
+  });
 }
 
 void SpentOffers::read_row(std::string_view bytes) {
@@ -228,7 +231,8 @@ void SpentOffers::read_row(std::string_view bytes) {
     outcome.fate = in.enumerator(OfferFate::kSuperseded);
     outcome.reason = in.enumerator(kLastReason);
     outcome.text = outcome.fate == OfferFate::kRefused ? kUnusedOfferText : "";
-    if (in.failed() || !check_key(outcome.key.value())) return step_.count("unreadable_round_rows");
+    if (in.failed() || !check_key(outcome.key.value()))
+      return step_.count(side_table(AuxTable::kSpentOffers).unreadable);
     logged_bytes_ += spent_bytes(spent);
     insert(process, spent);
   }

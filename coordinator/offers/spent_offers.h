@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "coordinator/state/deferred_rows.h"
+#include "coordinator/state/ledger.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/messages/session.h"
 
@@ -57,8 +57,8 @@ class SpentOffers final : public SwarmService {
     }
   };
 
-  SpentOffers(StepContext& step, const Ledger& ledger, DeferredRows& rows)
-      : step_(step), ledger_(ledger), rows_(rows) {}
+  SpentOffers(StepContext& step, Ledger& ledger)
+      : step_(step), ledger_(ledger), tables_(ledger.tables()) {}
 
   // Ignores a handler's report, which has no id and belongs to one round.
   void add(const Process& process, Spent spent);
@@ -101,7 +101,7 @@ class SpentOffers final : public SwarmService {
 
   StepContext& step_;
   const Ledger& ledger_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   std::map<Process, Member> members_;
   std::size_t bytes_ = 0;
   std::uint64_t uses_ = 0;

@@ -94,7 +94,7 @@ bool EntityTable::block(const Session& session, const presence::BlockCall& call,
     complete = complete && fits;
     if (!fits && blocks.find(owner_bucket(agent)) != nullptr) continue;
     blocks.put(fits ? marker.value() : owner_bucket(agent), {step_.wall_millis()});
-    rows_.force();
+    tables_.force();
   }
   return complete && step_.may_delete();
 }

@@ -74,11 +74,11 @@ presence::Owner owner_of(const Session& session) {
           session.role == Role::kMember ? session.process : Incarnation()};
 }
 
-EntityTable::EntityTable(StepContext& step, Ledger& ledger, DeferredRows& rows,
-                         AccessControl& access, std::function<void()> before_overwrite)
+EntityTable::EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
+                         std::function<void()> before_overwrite)
     : step_(step),
       ledger_(ledger),
-      rows_(rows),
+      tables_(ledger.tables()),
       access_(access),
       before_overwrite_(std::move(before_overwrite)),
       profiles_(catalog_of(step.options())) {}
@@ -192,7 +192,7 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
       presence::Space::set_blocked(entity, false);
       if (markers_.blocks().size() > 0 &&
           markers_.blocks().erase(marker_of(call.space, *one.move, *one.profile).value()))
-        rows_.force();
+        tables_.force();
     }
     if (one.had_trail) space.trails().mark_incomplete(*entity.name, first_use_ - 1);
     if (!entity.position) withheld.insert(*entity.name);
@@ -341,7 +341,7 @@ Result<presence::Response> EntityTable::remove(const Session& session,
   markers_.commit(markers);
   if (!call.force && markers_.blocks().size() > 0)
     for (const std::string& name : call.entities)
-      if (markers_.blocks().erase(privacy_marker(call.space, name, agent).value())) rows_.force();
+      if (markers_.blocks().erase(privacy_marker(call.space, name, agent).value())) tables_.force();
   if (space == nullptr) return presence::Response{};
   if (std::ranges::any_of(present,
                           [&](const auto& name) { return is_unreported(space->find(name)); }))

@@ -28,7 +28,7 @@ class EntityTable {
  public:
   // `before_overwrite` is called before a change replaces a state that watches have not reported
   // yet. It may call report_changes(), but must not change the table otherwise.
-  EntityTable(StepContext& step, Ledger& ledger, DeferredRows& rows, AccessControl& access,
+  EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
               std::function<void()> before_overwrite);
 
   // REQUIRES: the call passed check_call(). An error changes nothing.
@@ -145,11 +145,11 @@ class EntityTable {
 
   StepContext& step_;
   Ledger& ledger_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
-  Markers markers_{step_, ledger_, rows_};
-  TrailGaps gaps_{step_, rows_};
+  Markers markers_{step_, ledger_};
+  TrailGaps gaps_{step_, tables_};
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

@@ -25,7 +25,7 @@ static_assert(kGeographicMarkers.starts_with(presence::kMarkerKeys) &&
 
 constexpr std::int64_t kKeepMillis = 32 * Markers::kRenewMillis;
 constexpr std::size_t kMaxMarkers = 100'000;
-constexpr std::size_t kMaxOverflow = 2'000'000;
+constexpr std::size_t kMaxOverflow = side_table(AuxTable::kPresenceMarkers).entries;
 
 // DO NOT CHANGE: the result is stored.
 Key marker_key(std::string_view prefix, std::initializer_list<std::string_view> names) {
@@ -57,13 +57,13 @@ void Markers::restore() {
     if (row != nullptr && (record->live() || record->commit_wall_millis > row->wall_millis))
       overflow_.erase(marker.value());
   }
-  rows_.hasten();
+  tables_.hasten();
 }
 
 void Markers::on_clear() {
   count_.reset();
-  for (StoredNames* names : {&overflow_, &blocks_})
-    names->erase_if([](const auto&) { return true; });
+  overflow_.forget_all();
+  blocks_.forget_all();
 }
 
 bool Markers::has(const Key& marker) const {
@@ -139,7 +139,7 @@ void Markers::set_stamp(const Key& marker, std::uint64_t value) {
   overflow_.put(
       marker.value(),
       {has_key(marker) ? ledger_.find(marker)->commit_wall_millis : step_.wall_millis(), value});
-  rows_.force();
+  tables_.force();
 }
 
 void Markers::sweep() {
@@ -177,7 +177,7 @@ void Markers::commit(const std::vector<Edit>& edits) {
       overflow_.put(marker.value(), {step_.wall_millis(), stamp(marker)});
     else
       overflow_.erase(marker.value());
-    rows_.force();
+    tables_.force();
   }
   std::vector<Change> changes;
   for (const auto& [marker, present] : wanted) {

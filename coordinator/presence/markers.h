@@ -34,8 +34,8 @@ class Markers {
 
   static constexpr std::int64_t kRenewMillis = std::int64_t{24} * 3600 * 1000;
 
-  Markers(StepContext& step, Ledger& ledger, DeferredRows& rows)
-      : step_(step), ledger_(ledger), rows_(rows) {}
+  Markers(StepContext& step, Ledger& ledger)
+      : step_(step), ledger_(ledger), tables_(ledger.tables()) {}
 
   void restore();
   [[nodiscard]] bool has(const Key& marker) const;
@@ -68,9 +68,9 @@ class Markers {
 
   StepContext& step_;
   Ledger& ledger_;
-  DeferredRows& rows_;
-  StoredNames overflow_{rows_, AuxTable::kPresenceMarkers};
-  StoredNames blocks_{rows_, AuxTable::kBlockedEntities};
+  SideTables& tables_;
+  StoredNames overflow_{tables_, AuxTable::kPresenceMarkers};
+  StoredNames blocks_{tables_, AuxTable::kBlockedEntities};
   std::int64_t swept_day_ = 0;                // when the rows were last swept
   mutable std::optional<std::size_t> count_;  // of live markers; counted when it is first needed
   Key swept_through_;

@@ -44,11 +44,11 @@ std::int64_t period_start(std::int64_t since, presence::Duration max_age, std::i
 struct PresenceService::Parts {
   using CallResult = Result<presence::Response>;
 
-  Parts(StepContext& context, Ledger& swarm_ledger, DeferredRows& rows, AccessControl& rules)
+  Parts(StepContext& context, Ledger& swarm_ledger, AccessControl& rules)
       : step(context),
         ledger(swarm_ledger),
         access(rules),
-        entities(context, swarm_ledger, rows, rules, [this] { collect_events(); }) {}
+        entities(context, swarm_ledger, rules, [this] { collect_events(); }) {}
 
   CallResult run(const Session& session, presence::SetCall& call) {
     return entities.set(session, call);
@@ -227,9 +227,8 @@ void PresenceService::Parts::collect_events() {
   collected = true;
 }
 
-PresenceService::PresenceService(StepContext& step, Ledger& ledger, DeferredRows& rows,
-                                 AccessControl& access)
-    : parts_(std::make_unique<Parts>(step, ledger, rows, access)) {}
+PresenceService::PresenceService(StepContext& step, Ledger& ledger, AccessControl& access)
+    : parts_(std::make_unique<Parts>(step, ledger, access)) {}
 
 PresenceService::~PresenceService() = default;
 

@@ -12,7 +12,6 @@
 #include <waggle/presence_types.h>
 
 #include "coordinator/admission/access_control.h"
-#include "coordinator/state/deferred_rows.h"
 #include "coordinator/state/ledger.h"
 #include "protocol/messages/presence.h"
 
@@ -20,7 +19,7 @@ namespace waggle::coord {
 
 class PresenceService final : public SwarmService, public KeyspaceHandler {
  public:
-  PresenceService(StepContext& step, Ledger& ledger, DeferredRows& rows, AccessControl& access);
+  PresenceService(StepContext& step, Ledger& ledger, AccessControl& access);
   ~PresenceService() override;
 
   // Returns the cost of the reply in bytes, for the rate limiter.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/bytes.h"
 #include "base/hash.h"
 
 namespace waggle::coord {
@@ -17,30 +16,35 @@ std::size_t trail_bit(const std::string& entity) {
 
 }  // namespace
 
-void TrailGaps::restore() {
-  for (const AuxRow& row : rows_.restore(AuxTable::kTrailGaps)) {
-    ByteReader in("trail summary", row.value);
-    const auto longest = static_cast<std::int64_t>(in.number(INT64_MAX / 2));
-    Names names;
-    for (std::size_t bit = 0; bit < names.size(); bit += 64) names |= Names(in.number()) << bit;
-    summaries_[row.key] = {names, longest, names, step_.wall_millis() - 1};
+void layout(Fields& fields, TrailGaps::Summary& summary) {
+  using Names = TrailGaps::Names;
+  fields.number(summary.longest_millis, INT64_MAX / 2);
+  for (std::size_t bit = 0; bit < summary.stored.size(); bit += 64) {
+    std::uint64_t word = ((summary.stored >> bit) & Names(UINT64_MAX)).to_ullong();
+    fields.number(word);
+    if (fields.reads()) summary.stored |= Names(word) << bit;
   }
+}
+
+void TrailGaps::restore() {
+  tables_.restore<Summary>(
+      AuxTable::kTrailGaps, [this](const std::string& space, const Summary& row) {
+        summaries_[space] = {row.stored, row.longest_millis, row.stored, step_.wall_millis() - 1};
+        return true;
+      });
 }
 
 TrailGaps::Summary& TrailGaps::add(const std::string& space, const std::string& entity,
                                    presence::Duration length) {
-  const bool fits = summaries_.size() < 4 * limits::kSpaces || summaries_.contains(space);
+  const bool fits =
+      summaries_.size() < side_table(AuxTable::kTrailGaps).entries || summaries_.contains(space);
   auto& [key, summary] = *summaries_.try_emplace(fits ? space : kOtherSpaces).first;
   if (summary.stored.test(trail_bit(entity)) && length.count() <= summary.longest_millis)
     return summary;
   summary.stored.set(trail_bit(entity));
   summary.longest_millis = std::max(summary.longest_millis, length.count());
-  ByteWriter out;
-  out.number(static_cast<std::uint64_t>(summary.longest_millis));
-  for (std::size_t bit = 0; bit < summary.stored.size(); bit += 64)
-    out.number(((summary.stored >> bit) & Names(UINT64_MAX)).to_ullong());
-  rows_.put(AuxTable::kTrailGaps, key, out.take());
-  rows_.force();
+  tables_.put(AuxTable::kTrailGaps, key, encode_fields(summary));
+  tables_.force();
   return summary;
 }
 
@@ -70,8 +74,8 @@ void TrailGaps::sweep(const std::map<std::string, presence::Space>& spaces) {
     const std::string& space = entry.first;
     if ((space == kOtherSpaces ? !spaces.empty() : spaces.contains(space)) || has_gap(space, {}, 0))
       return false;
-    rows_.erase(AuxTable::kTrailGaps, space);
-    rows_.hasten();
+    tables_.erase(AuxTable::kTrailGaps, space);
+    tables_.hasten();
     return true;
   });
 }

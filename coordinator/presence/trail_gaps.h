@@ -9,14 +9,14 @@
 #include <map>
 #include <string>
 
-#include "coordinator/state/deferred_rows.h"
+#include "coordinator/state/ledger.h"
 #include "features/presence/space.h"
 
 namespace waggle::coord {
 
 class TrailGaps {
  public:
-  TrailGaps(StepContext& step, DeferredRows& rows) : step_(step), rows_(rows) {}
+  TrailGaps(StepContext& step, SideTables& tables) : step_(step), tables_(tables) {}
 
   void restore();
   // The entity keeps a trail of this length from now on.
@@ -38,12 +38,13 @@ class TrailGaps {
     Names lost;
     std::int64_t lost_until = -1;  // wall-clock time
   };
+  friend void layout(Fields& fields, Summary& summary);
 
   // Adds the trail to the row of its space, or to a shared row if there are too many.
   Summary& add(const std::string& space, const std::string& entity, presence::Duration length);
 
   StepContext& step_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   std::map<std::string, Summary> summaries_;  // by space
 };
 

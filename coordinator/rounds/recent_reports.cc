@@ -14,7 +14,7 @@ namespace {
 
 // A request that is repeated this soon in the same session has crossed with its report.
 constexpr Millis kCrossing{5'000};
-constexpr std::size_t kKeptReportBytes = std::size_t{32} << 20;
+constexpr std::size_t kKeptReportBytes = side_table(AuxTable::kRoundReports).bytes;
 constexpr std::size_t kReportOverheadBytes = 1'024;
 
 // The longest time for which the caller repeats its request.
@@ -28,12 +28,16 @@ bool is_same_caller(const RoundCall& a, const RoundCall& b) {
   return a.process == b.process && a.agent == b.agent && a.swarm == b.swarm;
 }
 
-std::string report_row_key(const RoundCall& call) {
-  ByteWriter key;
-  key.string(call.agent.value());
-  key.fixed64(call.process.value());
-  key.fixed64(call.request.value());
-  return key.take();
+struct ReportRow {
+  Millis lifetime;
+  RoundId committed;
+  std::string report;  // empty until the round has ended
+};
+
+void layout(Fields& fields, ReportRow& row) {
+  fields.number(row.lifetime.count, 2 * kRoundMillisMax);
+  fields.fixed(row.committed);
+  fields.string(row.report);
 }
 
 }  // namespace
@@ -88,40 +92,29 @@ void RecentReports::make_room() {
 
 RecentReports::ByCall::iterator RecentReports::erase(ByCall::iterator entry) {
   if (Swarm* swarm = swarms_.find(entry->first.swarm))
-    swarm->deferred_rows.erase(AuxTable::kRoundReports, report_row_key(entry->first));
+    swarm->ledger.tables().erase(AuxTable::kRoundReports, encode_fields(entry->first));
   bytes_ -= entry->second.bytes;
   return sent_.erase(entry);
 }
 
 void RecentReports::store(const RoundCall& call, const Sent& sent) {
-  ByteWriter out;
-  out.number(static_cast<std::uint64_t>(sent.lifetime.count));
-  out.fixed64(sent.committed.value());
-  out.string(sent.report ? encode_report(get_as<SyncReport>(*sent.report)) : std::string());
+  const ReportRow row{sent.lifetime, sent.committed,
+                      sent.report ? encode_report(get_as<SyncReport>(*sent.report)) : ""};
   if (Swarm* swarm = swarms_.find(call.swarm))
-    swarm->deferred_rows.put(AuxTable::kRoundReports, report_row_key(call), out.take());
+    swarm->ledger.tables().put(AuxTable::kRoundReports, encode_fields(call), encode_fields(row));
 }
 
 void RecentReports::restore() {
   for (const auto& [id, swarm] : swarms_.touch_all())
-    for (const AuxRow& row : swarm->deferred_rows.restore(AuxTable::kRoundReports)) {
-      ByteReader key("round call", row.key);
-      const RoundCall call{id, AgentId(key.string(limits::kIdBytes)), Incarnation(key.fixed64()),
-                           RequestId(key.fixed64())};
-      ByteReader in("round report", row.value);
-      Sent sent{.at = step_.now(),
-                .lifetime = Millis{static_cast<std::int64_t>(in.number(2 * kRoundMillisMax))},
-                .committed = RoundId(in.fixed64()),
-                .bytes = 8 * row.value.size()};
-      const std::string_view report = in.string(in.remaining());
-      sent.report = decode_report(report);
-      if (key.finish() && !in.failed() && (sent.report || report.empty())) {
-        insert(call, std::move(sent));
-      } else {
-        step_.count("unreadable_round_rows");
-        swarm->deferred_rows.erase(row.table, row.key);
-      }
-    }
+    swarm->ledger.tables().restore<ReportRow>(AuxTable::kRoundReports, [&](const std::string& key,
+                                                                           const ReportRow& row) {
+      Result<RoundCall> call = decode_fields<RoundCall>(key);
+      const MessagePtr report = decode_report(row.report);
+      if (!call || (!report && !row.report.empty())) return false;
+      call->swarm = id;
+      insert(*call, {step_.now(), row.lifetime, {}, report, row.committed, 8 * row.report.size()});
+      return true;
+    });
 }
 
 bool RecentReports::answer(const Session& session, const RoundCall& call, bool named) {

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/fields.h"
 #include "base/time.h"
 #include "coordinator/offers/answer_list.h"
 #include "coordinator/offers/joined_offers.h"
@@ -31,6 +32,12 @@ struct RoundCall {
   Incarnation process;
   RequestId request;
   friend auto operator<=>(const RoundCall&, const RoundCall&) = default;
+  // As the key of a row, which belongs to its swarm.
+  friend void layout(Fields& fields, RoundCall& call) {
+    fields.string(call.agent);
+    fields.fixed(call.process);
+    fields.fixed(call.request);
+  }
 };
 
 struct Round {

@@ -5,7 +5,7 @@
 #include <ranges>
 #include <utility>
 
-#include "base/limits.h"
+#include "base/fields.h"
 #include "coordinator/rounds/round_report.h"
 
 namespace waggle::coord {
@@ -16,70 +16,54 @@ constexpr std::array kReportedCounts = {&KeyReport::offers,  &KeyReport::same,
                                         &KeyReport::behind,  &KeyReport::absent,
                                         &KeyReport::differs, &KeyReport::unused};
 
+void key_fields(Fields& fields, KeyReport& key) {
+  fields.string(key.key);
+  fields.number(key.outcome, RoundOutcome::kRejected);
+  fields.string(key.strategy);
+  fields.number(key.version);
+  fields.string(key.winner);
+  for (const auto count : kReportedCounts) fields.number(key.*count);
+  fields.list(key.unused_offers, [&](UnusedOffer& offer) {
+    fields.string(offer.agent);
+    fields.number(offer.reason, kLastReason);
+    if (fields.reads()) offer.text = kUnusedOfferText;
+  });
+}
+
+struct StoredForm {};
+
+void layout(Fields& fields, SyncReport& report, StoredForm /*form*/) {
+  fields.fixed(report.round);
+  fields.number(report.outcome, RoundOutcome::kRejected);
+  fields.number(report.code, Code::kInternal);
+  std::string text = report.text.substr(0, report.text.find(kOfferProblemText));
+  fields.string(fields.reads() ? report.text : text);
+  fields.number(report.head);
+  fields.signed_number(report.elapsed_millis);
+  for (const auto& [members, more] : kReportedMembers)
+    fields.list(report.*members, [&](AgentId& member) { fields.string(member); });
+  std::size_t keys = report.keys.size();
+  fields.number(keys);
+  if (fields.reads()) report.keys.resize(std::min(keys, kStoredKeyReports));
+  if (keys > report.keys.size()) add_text(report, "this repeated report lists only the first keys");
+  for (KeyReport& key : report.keys | std::views::take(kStoredKeyReports)) key_fields(fields, key);
+  if (fields.has_more())
+    for (const auto& [members, more] : kReportedMembers) fields.number(report.*more);
+}
+
 }  // namespace
 
 std::string encode_report(const SyncReport& report) {
-  ByteWriter out;
-  out.fixed64(report.round.value());
-  out.number(std::to_underlying(report.outcome));
-  out.number(std::to_underlying(report.code));
-  out.string(report.text.substr(0, report.text.find(kOfferProblemText)));
-  out.number(report.head.value());
-  out.signed_number(report.elapsed_millis);
-  for (const auto& [members, more] : kReportedMembers) {
-    out.number((report.*members).size());
-    for (const AgentId& member : report.*members) out.string(member.value());
-  }
-  out.number(report.keys.size());
-  for (const KeyReport& key : report.keys | std::views::take(kStoredKeyReports)) {
-    out.string(key.key.value());
-    out.number(std::to_underlying(key.outcome));
-    out.string(key.strategy);
-    out.number(key.version.value());
-    out.string(key.winner.value());
-    for (const auto count : kReportedCounts) out.number(key.*count);
-    out.number(key.unused_offers.size());
-    for (const UnusedOffer& offer : key.unused_offers) {
-      out.string(offer.agent.value());
-      out.number(std::to_underlying(offer.reason));
-    }
-  }
-  for (const auto& [members, more] : kReportedMembers) out.number(report.*more);
-  return out.take();
+  return encode_fields(report, StoredForm());
 }
 
 MessagePtr decode_report(std::string_view bytes) {
-  ByteReader in("round report", bytes);
-  SyncReport report;
-  report.round = RoundId(in.fixed64());
-  report.outcome = in.enumerator(RoundOutcome::kRejected);
-  report.code = in.enumerator(Code::kInternal);
-  report.text = in.string(in.remaining());
-  report.head = Revision(in.number(limits::kNumberMax));
-  report.elapsed_millis = in.signed_number();
-  for (const auto& [members, more] : kReportedMembers)
-    for (std::size_t left = in.count(1); left > 0; --left)
-      (report.*members).emplace_back(in.string(limits::kIdBytes));
-  report.expected = static_cast<std::uint32_t>(report.answered.size() + report.missing.size());
-  const std::size_t keys = in.number();
-  if (keys > kStoredKeyReports) add_text(report, "this repeated report lists only the first keys");
-  report.keys.resize(std::min(keys, kStoredKeyReports));
-  for (KeyReport& key : report.keys) {
-    key = {Key(in.string(limits::kKeyBytes)), in.enumerator(RoundOutcome::kRejected),
-           std::string(in.string(in.remaining())), Revision(in.number(limits::kNumberMax)),
-           AgentId(in.string(limits::kIdBytes))};
-    for (const auto count : kReportedCounts)
-      key.*count = static_cast<std::uint32_t>(in.number(UINT32_MAX));
-    for (std::size_t left = in.number(limits::kUnusedOffersListed); left > 0; --left)
-      key.unused_offers.push_back(
-          {AgentId(in.string(limits::kIdBytes)), in.enumerator(kLastReason), kUnusedOfferText});
-  }
-  if (!in.at_end())
-    for (const auto& [members, more] : kReportedMembers)
-      report.*more = static_cast<std::uint32_t>(in.number(UINT32_MAX));
-  report.expected += report.more_answered + report.more_missing;
-  abridge_members(report);  // the stored text may end before the remark
-  return in.failed() ? nullptr : make_message(std::move(report));
+  Result<SyncReport> report = decode_fields<SyncReport>(bytes, StoredForm());
+  if (!report) return nullptr;
+  report->expected = static_cast<std::uint32_t>(report->answered.size() + report->missing.size()) +
+                     report->more_answered + report->more_missing;
+  abridge_members(*report);  // the stored text may end before the remark
+  return make_message(*std::move(report));
 }
 
 }  // namespace waggle::coord

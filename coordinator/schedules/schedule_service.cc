@@ -15,6 +15,20 @@
 #include "coordinator/schedules/schedule_document.h"
 #include "features/tasks/limits.h"
 
+namespace waggle {
+
+static void layout(Fields& fields, StoredSchedule& progress) {
+  fields.signed_number(progress.period_start_wall_millis);
+  fields.signed_number(progress.served_local_millis);
+  fields.signed_number(progress.last_wall_millis);
+  fields.number(progress.runs);
+  fields.number(progress.served_request);
+  for (std::string* text : {&progress.rhythm, &progress.last_outcome, &progress.last_text})
+    fields.string(*text);
+}
+
+}  // namespace waggle
+
 namespace waggle::coord {
 namespace {
 
@@ -100,7 +114,7 @@ Outcome ScheduleService::apply(const Session& session, const Mutation& mutation,
     records_[name] = record;
   } else {
     records_.erase(name);
-    rows_.erase(AuxTable::kSchedules, name);
+    tables_.erase(AuxTable::kSchedules, name);
   }
   ledger_.commit({{entry.key, ledger_.system_record(std::move(value), {})}}, author);
   on_records_changed();
@@ -202,24 +216,15 @@ bool ScheduleService::needs_new_format() const {
 }
 
 void ScheduleService::on_records_changed() {
-  rows_.mark(AuxTable::kTaskFormat, "schedules", needs_new_format());
+  tables_.mark(AuxTable::kTaskFormat, "schedules", needs_new_format());
   step_.changed_schedules().insert(ledger_.id());
 }
 
 void ScheduleService::store_progress(const StoredSchedule& progress) {
-  ByteWriter out;
-  for (const std::int64_t time :
-       {progress.period_start_wall_millis, progress.served_local_millis, progress.last_wall_millis})
-    out.signed_number(time);
-  out.number(progress.runs);
-  out.number(progress.served_request.value());
-  for (const std::string& text : {progress.rhythm, progress.last_outcome, progress.last_text})
-    out.string(text);
-  rows_.put(AuxTable::kSchedules, progress.name, out.take());
-  rows_.hasten();
+  tables_.put(AuxTable::kSchedules, progress.name, encode_fields(progress));
+  tables_.hasten();
 }
 
-// TaskService has restored the format's rows.
 void ScheduleService::restore() {
   for (const Key& key : ledger_.state().keys_after(kScheduleKeys, {}, SIZE_MAX)) {
     const Register* const stored = register_in(ledger_.find(key).get());
@@ -236,24 +241,19 @@ void ScheduleService::restore() {
         step_.deliver(Alarm{"a stored schedule cannot run: " + schedule.error().text});
     }
   }
-  for (const AuxRow& row : rows_.restore(AuxTable::kSchedules)) {
-    ByteReader in("a schedule's progress", row.value);
-    StoredSchedule progress{row.key, ledger_.id()};
-    for (std::int64_t* time : {&progress.period_start_wall_millis, &progress.served_local_millis,
-                               &progress.last_wall_millis})
-      *time = in.signed_number();
-    progress.runs = in.number();
-    progress.served_request = Revision(in.number());
-    for (std::string* text : {&progress.rhythm, &progress.last_outcome, &progress.last_text})
-      *text = in.string(in.remaining());
-    if (in.finish() && records_.contains(row.key)) records_.at(row.key).progress = progress;
-  }
+  tables_.restore<StoredSchedule>(AuxTable::kSchedules,
+                                  [this](const std::string& name, StoredSchedule row) {
+                                    row.name = name;
+                                    row.swarm = ledger_.id();
+                                    if (records_.contains(name))
+                                      records_.at(name).progress = std::move(row);
+                                    return records_.contains(name);
+                                  });
   if (!records_.empty()) on_records_changed();
 }
 
 void ScheduleService::on_clear() {
-  for (const auto& [name, record] : std::exchange(records_, {}))
-    rows_.erase(AuxTable::kSchedules, name);
+  records_.clear();
   on_records_changed();
 }
 

@@ -22,9 +22,8 @@ namespace waggle::coord {
 
 class ScheduleService final : public SwarmService, public KeyspaceHandler {
  public:
-  ScheduleService(StepContext& step, Ledger& ledger, AccessControl& access, DeferredRows& rows,
-                  TaskService& tasks)
-      : step_(step), ledger_(ledger), access_(access), rows_(rows), tasks_(tasks) {}
+  ScheduleService(StepContext& step, Ledger& ledger, AccessControl& access, TaskService& tasks)
+      : step_(step), ledger_(ledger), access_(access), tables_(ledger.tables()), tasks_(tasks) {}
 
   [[nodiscard]] const ScheduleRecords& records() const { return records_; }
   // The configured or added schedule of that name, or null.
@@ -56,7 +55,7 @@ class ScheduleService final : public SwarmService, public KeyspaceHandler {
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   TaskService& tasks_;
   ScheduleRecords records_;
 };

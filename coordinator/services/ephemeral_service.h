@@ -24,13 +24,13 @@ void for_each_frame(std::vector<Change> changes,
 
 class EphemeralService final : public SwarmService {
  public:
-  EphemeralService(StepContext& step, const Ledger& ledger, const ReadFilter& filter,
-                   const WriteRules& rules, Publisher& publisher, DeferredRows& rows)
+  EphemeralService(StepContext& step, Ledger& ledger, const ReadFilter& filter,
+                   const WriteRules& rules, Publisher& publisher)
       : step_(step),
         filter_(filter),
         rules_(rules),
         publisher_(publisher),
-        writers_(step, ledger, rows) {}
+        writers_(step, ledger.tables()) {}
 
   [[nodiscard]] const EphemeralKeys& keys() const { return keys_; }
   void resume_after(Revision last) { keys_.resume_after(last); }

@@ -8,7 +8,7 @@
 namespace waggle::coord {
 namespace {
 
-constexpr std::size_t kAbsentKeysKept = 50'000;
+constexpr std::size_t kAbsentKeysKept = side_table(AuxTable::kEphemeralWriters).entries / 2;
 // No key is empty. This note has the latest timestamp of a forgotten one.
 constexpr std::string_view kForgottenWriters = {};
 // A restored note may have its timestamp from another node's clock.
@@ -42,7 +42,7 @@ Instant EphemeralWriters::latest_time(const StoredNames::Note& note) const {
 void EphemeralWriters::on_applied(const Session& session, const EphemeralEntry& entry) {
   const auto* last = writers_.find(entry.key.value());
   if (last != nullptr && last->number == ephemeral_writer_of(session)) return;
-  if (last != nullptr || !entry.value) rows_.force();
+  if (last != nullptr || !entry.value) tables_.force();
   writers_.put(entry.key.value(), {step_.wall_millis(), ephemeral_writer_of(session), step_.now()});
   unstored_ = true;
 }
@@ -50,7 +50,7 @@ void EphemeralWriters::on_applied(const Session& session, const EphemeralEntry& 
 void EphemeralWriters::sweep(const EphemeralKeys& keys) {
   if (!unstored_) return;
   if (writers_.size() > keys.size() + 2 * kAbsentKeysKept) prune(keys);
-  rows_.hasten();
+  tables_.hasten();
   unstored_ = !step_.writable();
 }
 

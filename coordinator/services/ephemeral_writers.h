@@ -11,12 +11,10 @@ namespace waggle::coord {
 
 class EphemeralWriters {
  public:
-  EphemeralWriters(StepContext& step, const Ledger& ledger, DeferredRows& rows)
-      : step_(step), ledger_(ledger), rows_(rows) {}
+  EphemeralWriters(StepContext& step, SideTables& tables) : step_(step), tables_(tables) {}
 
   void restore() {
     writers_.restore();
-    if (ledger_.state().row().aux_outdated) writers_.erase_if([](const auto&) { return true; });
     restored_ = {step_.now(), step_.wall_millis()};
   }
   // True if the entry repeats a write that another process may have replaced since.
@@ -31,10 +29,9 @@ class EphemeralWriters {
   void prune(const EphemeralKeys& keys);
 
   StepContext& step_;
-  const Ledger& ledger_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   // The process, and when it became the key's writer.
-  StoredNames writers_{rows_, AuxTable::kEphemeralWriters};
+  StoredNames writers_{tables_, AuxTable::kEphemeralWriters};
   Now restored_{};  // relates the timestamps of restored notes to the monotonic clock
   bool unstored_ = false;
 };

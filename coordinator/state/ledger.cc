@@ -48,8 +48,9 @@ void Ledger::restore(RecordTable records) {
   step_.advance_clock(state_.restore(std::move(records)));
 }
 
-std::vector<AuxRow> Ledger::take_restored(AuxTable table) {
-  return std::exchange(restored_aux_[table], {});
+void Ledger::store_tables() {
+  if (state_.row().deleted) tables_.erase_tables();
+  tables_.store(step_.rows(), {step_.writable(), step_.may_delete()});
 }
 
 Revision Ledger::local_revision(const Cursor& cursor) const {
@@ -255,6 +256,7 @@ std::size_t Ledger::group_cost(const Change& change, const Record* previous) con
 
 void Ledger::clear(Applied by) {
   history_.forget_all(step_.rows());
+  tables_.erase_tables(SideTable::kErasedByClear);
   for (SwarmService* observer : observers_) observer->on_clear();
   const RecordPtr tombstone = new_record({}, step_.system_writer(), nullptr);
   const WriteOriginPtr origin = cause_.session != nullptr ? cause_.session->origin : nullptr;

@@ -21,6 +21,7 @@
 #include "coordinator/state/swarm_state.h"
 #include "coordinator/state/writers.h"
 #include "protocol/detached.h"
+#include "protocol/side_tables.h"
 
 namespace waggle::coord {
 
@@ -51,9 +52,9 @@ class Ledger {
   void restore_earlier(const Key& key, RecordPtr record) {
     state_.restore_earlier(key, std::move(record));
   }
-  // Keeps a row until the service that owns its table takes it, in SwarmService::restore().
-  void restore(AuxRow row) { restored_aux_[row.table].push_back(std::move(row)); }
-  [[nodiscard]] std::vector<AuxRow> take_restored(AuxTable table);
+  [[nodiscard]] SideTables& tables() { return tables_; }
+  // Call it at the end of each group.
+  void store_tables();
 
   [[nodiscard]] const SwarmState& state() const { return state_; }
   [[nodiscard]] const SwarmId& id() const { return state_.id(); }
@@ -192,7 +193,7 @@ class Ledger {
   Writers writers_;
   History history_;
   LogEncoder encoder_;
-  std::map<AuxTable, std::vector<AuxRow>> restored_aux_;
+  SideTables tables_{id(), [this](const char* counter) { step_.count(counter); }};
   std::vector<Commit> unpublished_;
   std::vector<ReleasedValue> dropped_;
   Revision published_;  // the head when the last group ended

@@ -5,12 +5,9 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <string>
-#include <string_view>
 #include <utility>
 
-#include "base/ids.h"
-#include "base/status.h"
+#include "base/fields.h"
 #include "base/time.h"
 
 namespace waggle::coord {
@@ -45,7 +42,6 @@ struct MemberEntry {
 };
 
 // Instants are stored as wall times, and none is restored as later than `now`.
-[[nodiscard]] std::string encode_member(const MemberEntry& entry, const Now& now);
-[[nodiscard]] Result<MemberEntry> decode_member(std::string_view bytes, const Now& now);
+void layout(Fields& fields, MemberEntry& entry, const Now& now);
 
 }  // namespace waggle::coord

@@ -209,8 +209,7 @@ bool Members::note(const AgentId& agent) {
   }
   const auto [entry, added] = entries_.try_emplace(agent);
   entry->second.last_used = ++uses_;
-  // If the agent was forgotten since the last store(), its row is still there.
-  if (added) entry->second.stored = !changed_.insert(agent).second;
+  if (added) changed_.insert(agent);
   return true;
 }
 
@@ -249,10 +248,8 @@ void Members::forget(const AgentId& agent) {
   const auto entry = entries_.find(agent);
   if (entry == entries_.end()) return;
   if (session_of(agent) != nullptr) return entry->second.capabilities.reset();
-  if (entry->second.stored)
-    changed_.insert(agent);
-  else
-    changed_.erase(agent);
+  changed_.erase(agent);
+  ledger_.tables().erase(AuxTable::kMembers, agent.value());
   awaited_.erase(agent);
   entries_.erase(entry);
 }
@@ -352,37 +349,29 @@ void Members::store() {
   // The members of a deleted swarm have been evicted, but some may have been awaited.
   while (ledger_.state().row().deleted && !awaited_.empty())
     forget(AgentId(awaited_.begin()->first));
-  // These few small rows may use the disk's reserve, or a restart would shrink the roster.
-  for (const AgentId& agent : std::exchange(changed_, {})) {
-    AuxRow row{ledger_.id(), AuxTable::kMembers, agent.value(), {}};
-    if (const auto entry = entries_.find(agent); entry != entries_.end()) {
-      row.value = encode_member(entry->second, {step_.now(), step_.wall_millis()});
-      entry->second.stored = true;
-    }
-    step_.rows().emplace_back(std::move(row));
-  }
+  const Now now{step_.now(), step_.wall_millis()};
+  for (const AgentId& agent : std::exchange(changed_, {}))
+    ledger_.tables().put(AuxTable::kMembers, agent.value(),
+                         encode_fields<MemberEntry>(entries_.at(agent), now));
 }
 
 void Members::restore() {
   // After an outage, agents that receive by command get time to show up before they expire.
   next_expiry_ = step_.now() + kMinute;
   next_check_ = step_.now() + Millis{step_.options().beat.interval_millis / 2};
-  for (const AuxRow& row : ledger_.take_restored(AuxTable::kMembers)) {
-    const AgentId agent(row.key);
-    Result<MemberEntry> entry = decode_member(row.value, {step_.now(), step_.wall_millis()});
-    if (!entry || !check_agent_id(row.key)) {
-      step_.count("unreadable_member_rows");
-      continue;
-    }
-    const Instant heard = step_.now() + Millis{-entry->state.silent_millis};
-    if (entry->state.connected) awaited_.emplace(agent, heard);
-    if (entry->assigned) {
-      if (entry->state.connected) entry->assigned->heard = heard;
+  const auto take = [this](const std::string& name, MemberEntry entry) {
+    if (!check_agent_id(name)) return false;
+    const Instant heard = step_.now() + Millis{-entry.state.silent_millis};
+    if (entry.state.connected) awaited_.emplace(AgentId(name), heard);
+    if (entry.assigned) {
+      if (entry.state.connected) entry.assigned->heard = heard;
       has_assigned_names_ = true;
-      shares_noted_ += entry->assigned->shares.size();
+      shares_noted_ += entry.assigned->shares.size();
     }
-    entries_.emplace(agent, Known{*std::move(entry), {}, 0, /*stored=*/true});
-  }
+    return entries_.emplace(AgentId(name), Known{std::move(entry)}).second;
+  };
+  ledger_.tables().restore<MemberEntry>(AuxTable::kMembers, take,
+                                        Now{step_.now(), step_.wall_millis()});
 }
 
 }  // namespace waggle::coord

@@ -101,7 +101,6 @@ class Members final : public SwarmService {
   struct Known : MemberEntry {
     std::optional<std::set<std::string>> capabilities = {};  // set if it has a profile
     std::uint64_t last_used = 0;
-    bool stored = false;
   };
 
   [[nodiscard]] Millis absence(const MemberState& state) const;

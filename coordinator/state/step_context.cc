@@ -11,6 +11,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/revision_bump.h"
+#include "protocol/side_tables.h"
 #include "protocol/store_reads.h"
 #include "protocol/swarm_epoch.h"
 #include "protocol/value_answers.h"
@@ -79,17 +80,10 @@ void StepContext::store_schedules(std::vector<StoredSchedule> schedules) {
 void StepContext::finish_group() {
   if (schedules_dirty_ || store_dirty_) rows().insert(rows().begin(), store_);
   schedules_dirty_ = store_dirty_ = false;
-  if (needs_sync()) actions_->persist.sync = true;
+  if (needs_sync(rows())) actions_->persist.sync = true;
   for (auto& [session, pending] : results_) send_results(session, pending);
   results_.clear();
   group_bytes_ = 0;
-}
-
-bool StepContext::needs_sync() const {
-  return std::ranges::any_of(actions_->persist.rows, [](const Row& row) {
-    const auto* aux = std::get_if<AuxRow>(&row);
-    return aux == nullptr || aux->table != AuxTable::kDeliveries;
-  });
 }
 
 void StepContext::emit(Send action) {

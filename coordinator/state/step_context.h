@@ -97,8 +97,6 @@ class StepContext {
 
   // Output. The host sends and delivers nothing before the rows are durable.
   [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
-  // False if the rows are only delivery counts, which a power failure may lose.
-  [[nodiscard]] bool needs_sync() const;
   void emit(Send action);
   // Makes room for about this many actions at once. They are large, so growing by steps is costly.
   void expect_sends(std::size_t count);

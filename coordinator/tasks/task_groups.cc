@@ -197,26 +197,26 @@ void TaskService::count_start(const std::string& group) {
 }
 
 void TaskService::store_starts(const StartWindows::value_type& window) {
-  rows_.put(AuxTable::kTaskStarts, starts_row_key(window.first),
-            window.second.encode(step_.now(), step_.wall_millis()));
+  tables_.put(AuxTable::kTaskStarts, starts_row_key(window.first),
+              window.second.encode(step_.now(), step_.wall_millis()));
 }
 
 void TaskService::forget_old_starts() {
   std::erase_if(queue_.starts(), [this](const auto& window) {
     if (window.second.room_at({1, window.first.second}) > step_.now()) return false;
-    rows_.erase(AuxTable::kTaskStarts, starts_row_key(window.first));
+    tables_.erase(AuxTable::kTaskStarts, starts_row_key(window.first));
     return true;
   });
 }
 
 void TaskService::restore_groups() {
-  for (const AuxRow& row : rows_.restore(AuxTable::kTaskStarts)) {
-    const std::size_t slash = row.key.find('/');
-    const auto millis = parse_number<std::uint32_t>(row.key.substr(0, slash));
-    const auto starts = RecentStarts::decode(row.value, step_.now(), step_.wall_millis());
-    if (millis && starts) queue_.starts()[{row.key.substr(slash + 1), *millis}] = *starts;
-  }
-  (void)rows_.restore(AuxTable::kTaskFormat);  // so that its rows can be erased
+  tables_.restore(AuxTable::kTaskStarts, [this](const std::string& key, const std::string& row) {
+    const std::size_t slash = key.find('/');
+    const auto millis = parse_number<std::uint32_t>(key.substr(0, slash));
+    const auto starts = RecentStarts::decode(row, step_.now(), step_.wall_millis());
+    if (millis && starts) queue_.starts()[{key.substr(slash + 1), *millis}] = *starts;
+    return millis && starts;
+  });
   for (const Key& key : ledger_.state().keys_after(kTaskGroupKeys, {}, SIZE_MAX))
     if (const Register* record = register_in(ledger_.find(key).get()))
       if (const auto settings = recover_group(record->bytes, step_.now(), step_.wall_millis()))
@@ -239,8 +239,8 @@ std::optional<Outcome> TaskService::check_new_format(const Key& key) const {
 }
 
 void TaskService::store_format_mark() {
-  rows_.mark(AuxTable::kTaskFormat, {}, uses_new_format());
-  rows_.mark(AuxTable::kTaskFormat, "groups", settings_in_new_format_ > 0);
+  tables_.mark(AuxTable::kTaskFormat, {}, uses_new_format());
+  tables_.mark(AuxTable::kTaskFormat, "groups", settings_in_new_format_ > 0);
 }
 
 }  // namespace waggle::coord

@@ -351,7 +351,7 @@ void TaskService::follow_wall_clock() {
   if (std::abs(offset - wall_offset_millis_) < kClockStepMillis) return;
   wall_offset_millis_ = offset;
   for (const auto& window : queue_.starts()) store_starts(window);
-  if (!queue_.starts().empty()) rows_.hasten();
+  if (!queue_.starts().empty()) tables_.hasten();
   reschedule();
 }
 
@@ -378,7 +378,6 @@ void TaskService::on_clear() {
   dead_count_ = 0;
   new_format_tasks_ = settings_in_new_format_ = 0;
   pause_ends_.clear();
-  store_format_mark();
   ended_ = {};
   done_.clear();
   by_age_.clear();

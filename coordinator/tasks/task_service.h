@@ -14,7 +14,6 @@
 
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/claims/claim_service.h"
-#include "coordinator/state/deferred_rows.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "features/tasks/ended_tasks.h"
@@ -34,9 +33,8 @@ inline constexpr Millis kWaitLease{10'000};
 
 class TaskService final : public SwarmService, public KeyspaceHandler, public ClaimDelegate {
  public:
-  TaskService(StepContext& step, Ledger& ledger, DeferredRows& rows, const WriteRules& rules,
-              ClaimService& claims)
-      : step_(step), ledger_(ledger), rows_(rows), rules_(rules), claims_(claims) {}
+  TaskService(StepContext& step, Ledger& ledger, const WriteRules& rules, ClaimService& claims)
+      : step_(step), ledger_(ledger), tables_(ledger.tables()), rules_(rules), claims_(claims) {}
 
   // Open and dead tasks by id, without their bodies.
   [[nodiscard]] const std::map<std::string, Task, std::less<>>& active() const { return active_; }
@@ -205,7 +203,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   StepContext& step_;
   Ledger& ledger_;
-  DeferredRows& rows_;
+  SideTables& tables_;
   const WriteRules& rules_;
   ClaimService& claims_;
   TaskMap active_;   // open and dead tasks, without their bodies

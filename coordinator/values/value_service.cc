@@ -15,13 +15,23 @@ namespace {
 
 constexpr std::int64_t kUploadReservedMillis = std::int64_t{10} * 60'000;
 constexpr std::int64_t kUnreservedUploadMillis = std::int64_t{50} * 60'000;
-constexpr std::size_t kUploadsMax = 1'024;  // beyond: the longest idle one is dropped
+constexpr std::size_t kUploadsMax = side_table(AuxTable::kUploads).entries;
 constexpr std::int64_t kQueuedRetryMillis = 100;
 // The newest chunks are in the write-ahead log too.
 constexpr std::uint64_t kStoredTwiceBytes = std::uint64_t{32} << 20;
 constexpr std::string_view kUploading = "a large value is being uploaded";
 // Ends the key of the row that has an upload's ContentCheck. Older releases ignore that row.
 constexpr char kCheckRowSuffix = 'c';
+
+struct UploadRow {
+  std::int64_t reserved_until = 0;
+  std::string received;  // a stub
+};
+
+void layout(Fields& fields, UploadRow& row) {
+  fields.signed_number(row.reserved_until);
+  fields.rest(row.received);
+}
 
 AgentId uploader_of(const Session& session) {
   return session.who != nullptr ? session.who->agent : AgentId();
@@ -163,52 +173,48 @@ Violation ValueService::make_room(std::uint64_t more, std::uint64_t margin) {
       quota() < step_.options().detached_bytes_max ? "state_bytes_max" : "detached_bytes_max");
 }
 
-void ValueService::store(const UploadName& name, const Upload& upload, bool exists) {
-  const auto& [key, uploader, token] = name;
-  ByteWriter row_key;
-  row_key.string(key.value());
-  row_key.string(uploader.value());
-  row_key.fixed64(token);
-  ByteWriter value;
-  if (exists) {
-    value.signed_number(upload.reserved_until);
-    value.raw(to_register(upload.received).bytes);
-  }
+void ValueService::store(const UploadName& name, const Upload& upload) {
+  const std::string key = encode_fields(name);
+  const UploadRow row{upload.reserved_until, to_register(upload.received).bytes};
+  ledger_.tables().put(AuxTable::kUploads, key, encode_fields(row));
   if (upload.check.is_needed())
-    step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kUploads,
-                                     std::string(row_key.view()) + kCheckRowSuffix,
-                                     exists ? upload.check.save() : std::string()});
-  step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kUploads, row_key.take(), value.take()});
+    ledger_.tables().put(AuxTable::kUploads, key + kCheckRowSuffix, upload.check.save());
 }
 
 void ValueService::restore() {
-  const auto rows = ledger_.take_restored(AuxTable::kUploads);
-  for (const AuxRow& row : rows) {
-    ByteReader key("upload", row.key);
-    UploadName name{Key(key.string(limits::kKeyBytes)), AgentId(key.string(limits::kIdBytes)),
-                    key.fixed64()};
-    ByteReader value("upload", row.value);
-    const std::int64_t reserved_until = value.signed_number();
-    const std::optional<Stub> received = decode_stub(value.take(value.remaining()));
-    if (!key.finish() || !received) continue;
-    uploaded_ += received->size;
-    // An upload that an older release has begun cannot be checked.
-    const auto saved = std::ranges::find(rows, row.key + kCheckRowSuffix, &AuxRow::key);
-    const auto check = ContentCheck::load(received->content, received->size,
-                                          saved != rows.end() ? saved->value : "");
-    uploads_.emplace(std::move(name),
-                     Upload{*received, reserved_until, check.value_or(ContentCheck())});
-  }
+  ledger_.tables().restore(
+      AuxTable::kUploads, [this](const std::string& key, const std::string& bytes) {
+        const Result<UploadName> name = decode_fields<UploadName>(key);
+        if (!name) return false;
+        // The row of its check comes second. An upload that an older release has begun has none.
+        const bool is_check = key != encode_fields(*name);
+        if (!is_check) {
+          const UploadRow row = decode_fields<UploadRow>(bytes).value_or(UploadRow());
+          const std::optional<Stub> received = decode_stub(row.received);
+          if (!received) return false;
+          uploaded_ += received->size;
+          uploads_.emplace(*name, Upload{*received, row.reserved_until, ContentCheck()});
+        }
+        const auto found = uploads_.find(*name);
+        if (found == uploads_.end()) return false;
+        Upload& upload = found->second;
+        upload.check =
+            ContentCheck::load(upload.received.content, upload.received.size, is_check ? bytes : "")
+                .value_or(ContentCheck());
+        return true;
+      });
 }
 
 ValueService::Uploads::iterator ValueService::forget(Uploads::iterator upload) {
   uploaded_ -= upload->second.received.size;
-  store(upload->first, upload->second, /*exists=*/false);
+  const std::string key = encode_fields(upload->first);
+  ledger_.tables().erase(AuxTable::kUploads, key);
+  ledger_.tables().erase(AuxTable::kUploads, key + kCheckRowSuffix);
   return uploads_.erase(upload);
 }
 
 ValueService::Uploads::iterator ValueService::abandon(Uploads::iterator upload) {
-  const Key& key = std::get<Key>(upload->first);
+  const Key& key = upload->first.key;
   const Stub& received = upload->second.received;
   // No history needs its bytes, unless a put in this group has taken it over.
   if (bound_)
@@ -235,7 +241,7 @@ void ValueService::on_clear() {
 
 void ValueService::on_purged(const Key& key) {
   auto upload = uploads_.lower_bound({key, {}, 0});
-  while (upload != uploads_.end() && std::get<Key>(upload->first) == key) upload = forget(upload);
+  while (upload != uploads_.end() && upload->first.key == key) upload = forget(upload);
 }
 
 // ---- references --------------------------------------------------------------------------------
@@ -327,8 +333,8 @@ void ValueService::release_unused() {
   if (std::exchange(bound_, false)) {
     for (auto upload = uploads_.begin(); upload != uploads_.end();) {
       const std::uint64_t id = upload->second.received.id;
-      const bool taken_over = is_used(std::get<Key>(upload->first), id) ||
-                              std::ranges::count(dropped, id, &ReleasedValue::id) > 0;
+      const bool taken_over =
+          is_used(upload->first.key, id) || std::ranges::count(dropped, id, &ReleasedValue::id) > 0;
       upload = taken_over ? forget(upload) : std::next(upload);
     }
   }

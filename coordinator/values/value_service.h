@@ -64,7 +64,18 @@ class ValueService final : public SwarmService {
 
  private:
   // The key, the agent that proved its identity if keys are used, and the sender's token.
-  using UploadName = std::tuple<Key, AgentId, std::uint64_t>;
+  struct UploadName {
+    Key key;
+    AgentId uploader;
+    std::uint64_t token = 0;
+
+    friend auto operator<=>(const UploadName&, const UploadName&) = default;
+    friend void layout(Fields& fields, UploadName& name) {
+      fields.string(name.key);
+      fields.string(name.uploader);
+      fields.fixed(name.token);
+    }
+  };
   struct Upload {
     Stub received;
     // In wall time. Each chunk extends it, and a put of the stub ends it, even if it is refused.
@@ -94,7 +105,7 @@ class ValueService final : public SwarmService {
                                                      const Stub& stub);
   // True if the key's record or parked conflict refers to the value.
   [[nodiscard]] bool is_used(const Key& key, std::uint64_t id) const;
-  void store(const UploadName& name, const Upload& upload, bool exists = true);
+  void store(const UploadName& name, const Upload& upload);
   Uploads::iterator forget(Uploads::iterator upload);
   Uploads::iterator abandon(Uploads::iterator upload);
 

@@ -19,6 +19,7 @@
 #include "memory/rows/state_digest.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
+#include "protocol/side_tables.h"
 
 namespace waggle {
 namespace {
@@ -88,7 +89,7 @@ class BatchWriter final : public RowSink {
       remove("meta", keys::aux(row));
     else
       put("meta", keys::aux(row), row.value);
-    if (row.table == AuxTable::kTaskFormat)
+    if (side_table(row.table).has(SideTable::kRaisesFormat))
       raise_format(keys::marked_format("meta", keys::aux(row)));
   }
   void add(const IdentityRow& row) { put("meta", keys::kIdentity, encode_stored(row)); }

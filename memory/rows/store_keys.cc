@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "memory/store_format.h"
+#include "protocol/side_tables.h"
 
 namespace waggle::store_keys {
 namespace {
@@ -262,7 +263,7 @@ std::optional<AuxRow> read_aux(std::string_view bytes) {
 
 std::uint64_t marked_format(std::string_view family, std::string_view key) {
   const std::optional<AuxRow> row = family == "meta" ? read_aux(key) : std::nullopt;
-  if (!row || row->table != AuxTable::kTaskFormat) return 0;
+  if (!row || !side_table(row->table).has(SideTable::kRaisesFormat)) return 0;
   return row->key.empty() ? kTaskGroupsStoreFormat : kSettingsStoreFormat;
 }
 

@@ -10,6 +10,7 @@
 #include "memory/rows/stored_rows.h"
 #include "protocol/detached.h"
 #include "protocol/presence_keys.h"
+#include "protocol/side_tables.h"
 #include "protocol/work_keys.h"
 
 namespace waggle {
@@ -74,8 +75,7 @@ Status SnapshotDowngrade::check_markers() const {
   const auto check = [this](std::string_view key, std::string_view /*value*/) -> Status {
     if (!key.starts_with(store_keys::kAuxPrefix)) return {};
     const std::optional<AuxRow> row = store_keys::read_aux(key);
-    const bool is_marker = row && (row->table == AuxTable::kPresenceMarkers ||
-                                   row->table == AuxTable::kBlockedEntities);
+    const bool is_marker = row && side_table(row->table).has(SideTable::kBlocksDowngrade);
     if (!is_marker || marker_keys_.contains({row->swarm, row->key})) return {};
     return refusal(
         fmt::format("would forget that some entities of swarm '{}' are private, or that some "

@@ -58,7 +58,7 @@ BOOST_AUTO_TEST_CASE(a_counter_share_beyond_the_limit_for_assigned_names_is_reje
   CoordinatorState stored = before.stored();
   stored.aux.push_back(
       {SwarmId("s"), AuxTable::kMembers, "a",
-       coord::encode_member({{.joined = true, .connected = true}, name}, before.now)});
+       encode_fields(coord::MemberEntry{{.joined = true, .connected = true}, name}, before.now)});
   RoundBench bench({}, CoreBench::defaults(), stored);
   Hello hello = CoreBench::hello("a");
   hello.features |= kFeatureAssignedName;

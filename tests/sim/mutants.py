@@ -193,7 +193,7 @@ MUTANTS = [
         ("coordinator/rounds/round_settlement.cc", "spent != nullptr && spent->covers(id)",
          "false")]),
     ("spent offers are forgotten at a start", "", [
-        ("coordinator/offers/spent_offers.cc", "read_row(row.value);", ";")]),
+        ("coordinator/offers/spent_offers.cc", "read_row(row);", ";")]),
     ("a lost outcome is not repeated", "", [
         ("coordinator/offers/spent_offers.cc", "is_due_again(spent.heartbeats, heartbeat)",
          "false")]),
