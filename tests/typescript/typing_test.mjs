@@ -1,4 +1,4 @@
-// Two people type into the example page in Chromium, over a slow link and through a restart.
+// People type into the example page in Chromium.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -8,7 +8,9 @@ import { scenario, until } from "./fixture.mjs";
 import { serveSite } from "./site.mjs";
 import { SlowLink } from "./slow_link.mjs";
 
-const origin = await serveSite(await readFile(new URL("shared_text.html", import.meta.url)));
+const example = await readFile(new URL("shared_text.html", import.meta.url), "utf8");
+const origin = await serveSite(example.replace("notes = await", "window.notes = notes = await"));
+const flags = () => ["--http-allowed-origins", origin];
 const browser = await launchBrowser();
 
 async function openExample(swarm, url) {
@@ -67,11 +69,73 @@ await scenario(
     for (const page of pages) assert.equal(await page.textContent("[role=alert]"), "");
 
     await type(bob, " bye", 0);
+    bob.on("dialog", (dialog) => dialog.accept());
     await bob.goto("about:blank");
     await until(async () => (await ada.inputValue("textarea")) === `${text} bye`);
     await ada.close();
   },
-  () => ["--http-allowed-origins", origin],
+  flags,
+);
+
+await scenario(
+  "another's edit does not disturb an input method",
+  async (swarm) => {
+    const client = swarm.client();
+    await client.append("notes", { text: "[] " });
+    const page = await openExample(swarm, swarm.url);
+    await page.keyboard.press("Control+Home");
+    await page.keyboard.press("ArrowRight");
+    const input = await page.context().newCDPSession(page);
+    const compose = (text) =>
+      input.send("Input.imeSetComposition", { text, selectionStart: 1, selectionEnd: 1 });
+    await compose("にほ");
+    await client.insert("notes", 0, { text: "B" });
+    await until(() => page.evaluate(() => window.notes.value === "B[] "));
+    await compose("にほん");
+    await input.send("Input.insertText", { text: "日本" });
+    await page.keyboard.type("!");
+    assert.equal(await page.inputValue("textarea"), "B[日本!] ");
+    await until(async () => (await client.get("notes")) === "B[日本!] ");
+    await page.close();
+  },
+  flags,
+);
+
+await scenario(
+  "carriage returns stay, and do not move the caret",
+  async (swarm) => {
+    const client = swarm.client();
+    await client.append("notes", { text: "a\r\nb\r\nc\r\nd" });
+    const page = await openExample(swarm, swarm.url);
+    await page.keyboard.press("Control+End");
+    await page.keyboard.press("ArrowLeft");
+    await client.insert("notes", 7, { text: "🐝" });
+    await until(async () => (await page.inputValue("textarea")) === "a\nb\nc🐝\nd");
+    await type(page, "<^", 0);
+    await until(async () => (await client.get("notes")) === "a\r\nb\r\nc🐝^d");
+    await page.close();
+  },
+  flags,
+);
+
+await scenario(
+  "unsaved text is shown as such, and a reload asks first",
+  async (swarm) => {
+    const page = await openExample(swarm, swarm.url);
+    const showsStatus = (text) =>
+      until(async () => (await page.textContent("[role=status]")) === text);
+    await swarm.kill();
+    await type(page, "draft", 0);
+    await showsStatus("offline, saving");
+    const asked = page.waitForEvent("dialog");
+    await page.evaluate(() => void setTimeout(() => location.reload()));
+    await (await asked).dismiss();
+    await swarm.serve();
+    await showsStatus("online");
+    assert.equal(await swarm.client().get("notes"), "draft");
+    await page.close();
+  },
+  flags,
 );
 
 await browser.close();
