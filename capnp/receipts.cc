@@ -75,6 +75,7 @@ void write(wire::Receipt::Builder to, const Receipt& receipt) {
   to.setWallMillis(receipt.wall_millis);
   to.setElectorate(receipt.electorate);
   to.setMergedAt(receipt.merged_at.value());
+  to.setRuleVersion(receipt.rule_version);
 }
 
 Receipt read(wire::Receipt::Reader from) {
@@ -89,7 +90,8 @@ Receipt read(wire::Receipt::Reader from) {
       .previous = read_array<sizeof(ChainHash)>(from.getPrevious(), "previous receipt"),
       .wall_millis = read_wall(from.getWallMillis()),
       .electorate = from.getElectorate(),
-      .merged_at = read_revision(from.getMergedAt())};
+      .merged_at = read_revision(from.getMergedAt()),
+      .rule_version = from.getRuleVersion()};
 }
 
 void write(wire::Conflict::Builder to, const ParkedConflict& conflict) {

@@ -982,6 +982,7 @@ struct Receipt {
   wallMillis @8 :Int64;
   electorate @9 :UInt64;
   mergedAt @10 :UInt64;
+  ruleVersion @11 :UInt8;
 }
 
 struct ConflictSide {

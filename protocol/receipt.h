@@ -27,8 +27,8 @@ struct ReceiptInput {
   std::uint32_t weight = 0;  // of its votes, where a quorum counted them
   std::optional<Register> value;  // kept up to limits::kReceiptValueBytes, to run the rule again
   // Like `value`, the rest is kept for replay and is not part of the receipt's hash.
-  std::optional<Value> typed_value = {};  // a committed value that is not a register
-  std::optional<ValueType> crdt = {};     // the type that the offer named
+  std::optional<Value> typed_value = {};                 // a committed value that is not a register
+  std::optional<ValueType> crdt = {};                    // the type that the offer named
   std::optional<MergeState> merge_state = MergeState{};  // empty optional: too large to keep
   friend bool operator==(const ReceiptInput&, const ReceiptInput&) = default;
 };
@@ -41,8 +41,9 @@ struct Receipt {
   Hash128 output;
   ChainHash previous{};
   std::int64_t wall_millis = 0;
-  std::uint64_t electorate = 0;  // votes of the roster, where a quorum counted them
-  Revision merged_at = {};       // the revision in the dots that a CRDT join created
+  std::uint64_t electorate = 0;   // votes of the roster, where a quorum counted them
+  Revision merged_at = {};        // the revision in the dots that a CRDT join created
+  std::uint8_t rule_version = 0;  // see version_of_rule(); not part of the receipt's hash
   friend bool operator==(const Receipt&, const Receipt&) = default;
 };
 struct ReceiptRow {

@@ -36,7 +36,7 @@ struct MergeRule {
   // Of a receipt: "lww" or "fww", by which the write has the fields that both changed. Empty: what
   // stands has them, or `favor` says.
   std::string fields = {};
-  // Not part of the text: a receipt that an older version made is recognized by its output.
+  // Not part of the text: a receipt without a rule version is recognized by its output.
   bool legacy_json = false;
   bool legacy_moves = false;
   friend bool operator==(const MergeRule&, const MergeRule&) = default;

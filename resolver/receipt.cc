@@ -56,6 +56,15 @@ void keep_leaders(std::vector<const ReceiptInput*> offers, Order order, Rank ran
 
 }  // namespace
 
+std::uint8_t version_of_rule(const Receipt& receipt) {
+  const auto may_hold_object = [](const ReceiptInput& input) {
+    return input.value && input.value->bytes.contains('{');
+  };
+  const bool joins_objects = receipt.rule.starts_with("crdt(") && receipt.rule.contains("set") &&
+                             std::ranges::any_of(receipt.inputs, may_hold_object);
+  return joins_objects || receipt.rule.contains("merge") ? 1 : 0;
+}
+
 void abridge(Receipt& receipt) {
   if (inputs_fit_frame(receipt)) return;
   std::vector<ReceiptInput> inputs = std::exchange(receipt.inputs, {});

@@ -19,6 +19,10 @@ namespace waggle {
 // 64 hexadecimal digits.
 [[nodiscard]] std::string to_hex(const ChainHash& hash);
 
+// The version that a new receipt records, or 0 if its rule has always given the same result for
+// such inputs. Raise it whenever a rule changes its results. Receipts up to 0.4.0 record none.
+[[nodiscard]] std::uint8_t version_of_rule(const Receipt& receipt);
+
 // If the inputs do not fit a frame, keeps only the committed one, a winner and a few rivals,
 // without their values. The rule then begins with the counts, as in "abridged(90000 inputs, 60000
 // of 100000 votes) quorum(510)". A mergeable type keeps its rule, and gets a last input named

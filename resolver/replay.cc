@@ -209,7 +209,8 @@ class Run {
       return join.value ? content_hash(*join.value) : Hash128();
     };
     const Hash128 made = output(SetObjects::kAsObjects);
-    const bool older = made != receipt_.output && output(SetObjects::kAsText) == receipt_.output;
+    const bool older = receipt_.rule_version == 0 && made != receipt_.output &&
+                       output(SetObjects::kAsText) == receipt_.output;
     return gives(older ? receipt_.output : made, rule);
   }
 
@@ -552,7 +553,7 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
     const std::size_t turns = receipt.rule.find(kInTurn);
     const bool in_turn = turns != std::string::npos;
     std::optional<Policy> policy = policy_of_rule(receipt.rule.substr(in_turn ? turns : 0));
-    if (!policy) {
+    if (!policy || receipt.rule_version > version_of_rule(receipt)) {
       one = {Verified::kNotRun, fmt::format("the rule '{}' cannot be replayed", receipt.rule)};
       continue;
     }
@@ -570,8 +571,9 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
       }
     }
     Replay made = Run(receipt, *policy, policies, in_turn).run();
+    const bool may_be_older = receipt.rule_version == 0 && policy->uses(Strategy::kMerge);
     for (bool* legacy : {&policy->merging.legacy_moves, &policy->merging.legacy_json}) {
-      if (made.output == receipt.output || !policy->uses(Strategy::kMerge)) break;
+      if (made.output == receipt.output || !may_be_older) break;
       *legacy = true;
       if (Replay older = Run(receipt, *policy, policies, in_turn).run();
           older.output == receipt.output)

@@ -298,6 +298,7 @@ void Ledger::write_receipt(Receipt receipt, const Record* current, Record& next)
     if (state_bytes > 0) input.merge_state.reset();
   }
   receipt.wall_millis = step_.wall_millis();
+  receipt.rule_version = version_of_rule(receipt);
   if (current != nullptr) receipt.previous = current->receipt;
   const std::uint32_t index = current != nullptr ? current->receipts : 0;
   next.receipt = hash_of(receipt);

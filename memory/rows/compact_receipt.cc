@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "crdt/merge_state_bytes.h"
@@ -104,7 +105,8 @@ ReceiptInput read_receipt_input(ByteReader& in, const ReceiptInput& last) {
 
 std::string encode_compact_receipt(const Receipt& receipt) {
   const auto& [key, version, round, rule, inputs, output, previous, wall_millis, electorate,
-               merged_at] = receipt;
+               merged_at, rule_version] = receipt;
+  WAGGLE_CHECK(rule_version == 0);
   ByteWriter out;
   out.u8(kCompactReceiptTag);
   out.number(version.value());

@@ -11,6 +11,7 @@
 
 namespace waggle {
 
+// REQUIRES: no rule version. Version 0.4.0 could not read this form with one more field.
 [[nodiscard]] std::string encode_compact_receipt(const Receipt& receipt);
 // A Cap'n Proto frame starts with 0x00, so the first byte tells the two forms apart.
 [[nodiscard]] bool is_compact_receipt(std::string_view bytes);

@@ -214,7 +214,7 @@ inline constexpr int kFields<RefusedWrite> = 7;
 template <>
 inline constexpr int kFields<ReceiptInput> = 11;
 template <>
-inline constexpr int kFields<Receipt> = 10;
+inline constexpr int kFields<Receipt> = 11;
 template <>
 inline constexpr int kFields<ConflictsQuery> = 3;
 template <>
@@ -483,6 +483,7 @@ class Filler {
   }
   void fill(std::optional<Value>& value) { fill(value.emplace()); }
   void fill(std::optional<ReceiptPlace>& value) { fill(value.emplace()); }
+  void fill(std::optional<OwnEpoch>& value) { fill(value.emplace()); }
   void fill(std::optional<Register>& value) { fill(value.emplace()); }
   void fill(std::optional<Hash128>& value) { fill(value.emplace()); }
   void fill(std::optional<Signature>& value) { fill(value.emplace()); }

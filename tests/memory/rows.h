@@ -77,7 +77,8 @@ inline ReceiptRow receipt_row(const std::string& swarm, const std::string& key, 
   Receipt receipt;
   receipt.key = Key(key);
   receipt.version = Revision(at);
-  receipt.rule = "lww";
+  receipt.rule = index % 3 == 2 ? "merge" : "lww";
+  receipt.rule_version = index % 3 == 2 ? 1 : 0;
   receipt.inputs = {
       {AgentId("a"), Revision(at), Hlc::of(5, 1), Hash128{1, 2}, true, false, 0, {}},
       {AgentId("b"), Revision(at), Hlc::of(6, 0), Hash128{3, 4}, false, false, 0, {}}};

@@ -143,6 +143,24 @@ BOOST_AUTO_TEST_CASE(a_receipt_of_a_version_that_ignored_moves_holds) {
                             moved)) == "holds");
 }
 
+BOOST_AUTO_TEST_CASE(a_receipt_with_a_rule_version_is_replayed_by_that_version_alone) {
+  const Register moved = json("[4,1,2,3]");
+  Receipt older = receipt(
+      "merge",
+      {began(3, json("[1,2,3,4]")), stands(5, 1, json("[1,2,3]")), wants("a", 3, 2, moved)}, moved);
+  older.rule_version = version_of_rule(older);
+  BOOST_TEST(result(older).starts_with("differs"));
+
+  Receipt made = round_of_three();
+  const ChainHash hash = hash_of(made);
+  made.rule_version = version_of_rule(made);
+  BOOST_TEST(made.rule_version == 1);
+  BOOST_TEST(result(made) == "holds");
+  BOOST_TEST((hash_of(made) == hash));  // or released versions would see a broken link
+  ++made.rule_version;
+  BOOST_TEST(result(made).starts_with("not_run"));
+}
+
 BOOST_AUTO_TEST_CASE(where_merge_handed_over_it_hands_over_again) {
   const Receipt made =
       receipt("merge otherwise lww", {stands(5, 1, kLeft), wants("a", 3, 2, kRight)}, kRight);
