@@ -23,6 +23,15 @@ std::vector<std::pair<std::string, std::string>> SideTables::take_loaded(AuxTabl
   return rows;
 }
 
+void SideTables::restore_bytes(AuxTable table,
+                               const std::function<bool(const std::string&, std::string)>& take) {
+  for (auto& [key, bytes] : take_loaded(table)) {
+    if (take(key, std::move(bytes))) continue;
+    count_(side_table(table).unreadable);
+    erase(table, key);
+  }
+}
+
 void SideTables::put(AuxTable table, std::string key, std::string value) {
   pending(side_table(table).write)[{table, std::move(key)}] = std::move(value);
 }

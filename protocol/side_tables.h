@@ -6,7 +6,7 @@
 //
 // These hold for every table:
 // - Snapshots, takeovers and moves include it. Deleting the swarm erases it.
-// - A row that cannot be read at the start is counted and erased.
+// - A row that cannot be read at the start is counted, and the start goes on.
 // - A downgrade to 0.3.0 drops it.
 
 #include <algorithm>
@@ -16,7 +16,6 @@
 #include <functional>
 #include <map>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -36,12 +35,12 @@ struct SideTable {
   enum Trait : std::uint8_t {
     kOfAgent = 1,
     kErasedByClear = 2,
-    kHoldsValues =
-        4,  // its owner erases a key's rows when that key is purged or leaves the replica
-    kErasedAfterOlderRelease = 8,  // which has left it as it was, although the state changed
-    kKeptWhileReadOnly = 16,       // its changes wait in memory until the store can be written
-    kBlocksDowngrade = 32,         // unless the row's key is the hash of a marker that is a key
-    kRaisesFormat = 64,            // see store_keys::marked_format()
+    kPrunedByClear = 4,  // its owner erases the rows that are not in use
+    kHoldsValues = 8,    // its owner erases a key's rows when it is purged or leaves the replica
+    kErasedAfterOlderRelease = 16,  // which has left it as it was, although the state changed
+    kKeptWhileReadOnly = 32,        // its changes wait in memory until the store can be written
+    kBlocksDowngrade = 64,          // unless the row's key is the hash of a marker that is a key
+    kRaisesFormat = 128,            // only by its keys; see store_keys::marked_format()
   };
 
   AuxTable id;
@@ -63,7 +62,8 @@ inline constexpr auto kSideTables = [] {
   return std::to_array<SideTable>({
       // Evicts the longest idle tenth. Connected members always fit, or a restart would shrink
       // the roster.
-      {kMembers, kSynced, kKeptWhileReadOnly, 2 * limits::kSessions, 0, "unreadable_member_rows"},
+      {kMembers, kSynced, kPrunedByClear | kKeptWhileReadOnly, 2 * limits::kSessions, 0,
+       "unreadable_member_rows"},
       // Evicts the oldest period, whose cursors then get the whole state.
       {kReadRules, kDeferred, 0, 256, kMiB},
       // One for each unacknowledged message.
@@ -97,7 +97,7 @@ inline constexpr auto kSideTables = [] {
       // Merges the older half into one row.
       {kReceivedVersions, kUnsynced, kOfAgent, 0, 4 * kMiB},
       // Evicts the least recently used.
-      {kCachedValues, kUnsynced, kOfAgent | kHoldsValues, 0, 32 * kMiB},
+      {kCachedValues, kUnsynced, kOfAgent | kErasedByClear | kHoldsValues, 0, 32 * kMiB},
   });
 }();
 
@@ -124,18 +124,18 @@ class SideTables {
   // Keeps a stored row until its owner restores it.
   void load(AuxRow row);
   // Calls `take(key, value)` for each loaded row, in the order of keys, and erases the row if that
-  // returns false. A Value other than std::string is decoded by its layout.
-  template <typename Value = std::string>
+  // returns false.
+  template <typename Value>
   void restore(AuxTable table, const auto& take, const auto&... context) {
-    for (auto& [key, bytes] : take_loaded(table))
-      if constexpr (std::is_same_v<Value, std::string>) {
-        if (!take(key, std::move(bytes))) erase(table, key);
-      } else {
-        Result<Value> value = decode_fields<Value>(bytes, context...);
-        if (!value) count_(side_table(table).unreadable);
-        if (!value || !take(key, *std::move(value))) erase(table, key);
-      }
+    for (auto& [key, bytes] : take_loaded(table)) {
+      Result<Value> value = decode_fields<Value>(bytes, context...);
+      if (!value) count_(side_table(table).unreadable);
+      if (!value || !take(key, *std::move(value))) erase(table, key);
+    }
   }
+  // The same for an owner that decodes the bytes itself, and returns false if it cannot.
+  void restore_bytes(AuxTable table,
+                     const std::function<bool(const std::string&, std::string)>& take);
 
   // REQUIRES: the value is not empty.
   void put(AuxTable table, std::string key, std::string value);

@@ -42,20 +42,24 @@ void layout(Fields& fields, EarlierVersion& version) {
 EarlierVersionStore::EarlierVersionStore(Step& step, const Cursor& replica)
     : step_(step), any_dirty_(step.options().stored && !replica.epoch) {
   bool marked = !replica.epoch;
-  step.tables().restore(AuxTable::kReceivedVersions, [&](const std::string& key,
-                                                         const std::string& row) {
-    // Without its row a key would count as never received. No existing key satisfies revision 0.
-    const EarlierVersion version = decode_fields<EarlierVersion>(row).value_or(EarlierVersion());
-    if (key == kCompleteMark) {
-      marked = true;
-    } else if (key.empty()) {
-      floor_ = stored_floor_ = version;
-    } else {
-      bytes_ += saved_bytes(Key(key), version);
-      saved_.emplace(Key(key), Saved{version, version.seen});
-    }
-    return true;
-  });
+  step.tables().restore_bytes(
+      AuxTable::kReceivedVersions, [&](const std::string& key, const std::string& row) {
+        // Without its row a key would count as never received. No existing key satisfies
+        // revision 0.
+        const Result<EarlierVersion> decoded = decode_fields<EarlierVersion>(row);
+        const EarlierVersion version = decoded.value_or(EarlierVersion());
+        if (!decoded && key != kCompleteMark)
+          step.count(side_table(AuxTable::kReceivedVersions).unreadable);
+        if (key == kCompleteMark) {
+          marked = true;
+        } else if (key.empty()) {
+          floor_ = stored_floor_ = version;
+        } else {
+          bytes_ += saved_bytes(Key(key), version);
+          saved_.emplace(Key(key), Saved{version, version.seen});
+        }
+        return true;
+      });
   // Under a release that stored none, the application may have received any version.
   if (!marked) lower_floor(floor_, {.seen = {}, .absent = true});
 }

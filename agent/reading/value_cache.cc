@@ -25,11 +25,12 @@ void layout(Fields& fields, CacheRowKey& name) {
 }  // namespace
 
 ValueCache::ValueCache(Step& step) : step_(step) {
-  step.tables().restore(AuxTable::kCachedValues, [this](const std::string& row, std::string bytes) {
-    const Result<CacheRowKey> name = decode_fields<CacheRowKey>(row);
-    if (name) insert({Key(name->key), name->hash}, std::move(bytes));
-    return name.has_value();
-  });
+  step.tables().restore_bytes(AuxTable::kCachedValues,
+                              [this](const std::string& row, std::string bytes) {
+                                const Result<CacheRowKey> name = decode_fields<CacheRowKey>(row);
+                                if (name) insert({Key(name->key), name->hash}, std::move(bytes));
+                                return name.has_value();
+                              });
 }
 
 const std::string* ValueCache::find(const Key& key, const Stub& stub) {

@@ -118,15 +118,15 @@ KeptRefusal RefusedWork::Refusals::take(const std::deque<KeptRefusal>::iterator&
 RefusedWork::RefusedWork(Step& step, const Outbox& outbox) : step_(step), outbox_(outbox) {
   if (!step.options().stored) return;
   step.add_filter(*this);
-  step.tables().restore(AuxTable::kRefusedWork,
-                        [this](const std::string& key, const std::string& row) {
-                          Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
-                          if (key == kLastNumberRow)
-                            last_number_ = parse_number<std::uint64_t>(row).value_or(0);
-                          else if (write)
-                            kept_.add(*std::move(write));
-                          return key == kLastNumberRow || write.has_value();
-                        });
+  step.tables().restore_bytes(AuxTable::kRefusedWork,
+                              [this](const std::string& key, const std::string& row) {
+                                Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
+                                if (key == kLastNumberRow)
+                                  last_number_ = parse_number<std::uint64_t>(row).value_or(0);
+                                else if (write)
+                                  kept_.add(*std::move(write));
+                                return key == kLastNumberRow || write.has_value();
+                              });
   std::ranges::sort(kept_.writes, {}, &KeptRefusal::number);
 }
 

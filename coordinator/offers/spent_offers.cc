@@ -208,11 +208,12 @@ void SpentOffers::end_row() {
 
 void SpentOffers::restore() {
   // The rows are numbered without gaps, so an unreadable one stays until the log is rewritten.
-  tables_.restore(AuxTable::kSpentOffers, [this](const std::string& key, const std::string& row) {
-    read_row(row);
-    row_keys_.push_back(key);
-    return true;
-  });
+  tables_.restore_bytes(AuxTable::kSpentOffers,
+                        [this](const std::string& key, const std::string& row) {
+                          read_row(row);
+                          row_keys_.push_back(key);
+                          return true;
+                        });
 }
 
 void SpentOffers::read_row(std::string_view bytes) {

@@ -210,13 +210,14 @@ void TaskService::forget_old_starts() {
 }
 
 void TaskService::restore_groups() {
-  tables_.restore(AuxTable::kTaskStarts, [this](const std::string& key, const std::string& row) {
-    const std::size_t slash = key.find('/');
-    const auto millis = parse_number<std::uint32_t>(key.substr(0, slash));
-    const auto starts = RecentStarts::decode(row, step_.now(), step_.wall_millis());
-    if (millis && starts) queue_.starts()[{key.substr(slash + 1), *millis}] = *starts;
-    return millis && starts;
-  });
+  tables_.restore_bytes(
+      AuxTable::kTaskStarts, [this](const std::string& key, const std::string& row) {
+        const std::size_t slash = key.find('/');
+        const auto millis = parse_number<std::uint32_t>(key.substr(0, slash));
+        const auto starts = RecentStarts::decode(row, step_.now(), step_.wall_millis());
+        if (millis && starts) queue_.starts()[{key.substr(slash + 1), *millis}] = *starts;
+        return millis && starts;
+      });
   for (const Key& key : ledger_.state().keys_after(kTaskGroupKeys, {}, SIZE_MAX))
     if (const Register* record = register_in(ledger_.find(key).get()))
       if (const auto settings = recover_group(record->bytes, step_.now(), step_.wall_millis()))

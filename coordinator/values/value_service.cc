@@ -182,7 +182,7 @@ void ValueService::store(const UploadName& name, const Upload& upload) {
 }
 
 void ValueService::restore() {
-  ledger_.tables().restore(
+  ledger_.tables().restore_bytes(
       AuxTable::kUploads, [this](const std::string& key, const std::string& bytes) {
         const Result<UploadName> name = decode_fields<UploadName>(key);
         if (!name) return false;
