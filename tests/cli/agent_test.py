@@ -319,7 +319,6 @@ class Offline(program.Case):
     def test_the_first_operations_meet_what_was_missed(self):
         self.serve()
         self.attached_agent("a", "--data", "agent").end()
-        outcomes = set()
         for i in range(8):
             self.out("state", "put", "k", str(i))
             started = time.monotonic()
@@ -330,10 +329,11 @@ class Offline(program.Case):
             committed = agent.wait_for("settled", id=2)["ok"]
             agent.end()
             # An agent that has no answer within 2 s starts offline, and says so.
-            is_offline = "no coordinator answers yet" in "".join(agent.err.rest())
-            if not is_offline or time.monotonic() - started < 2:
-                outcomes.add((is_current, committed))
-        self.assertEqual(outcomes, {(True, True)})
+            if "no coordinator answers yet" in "".join(agent.err.rest()):
+                self.assertGreaterEqual(time.monotonic() - started, 2)
+                self.assertEqual(committed, is_current)
+            else:
+                self.assertEqual((is_current, committed), (True, True))
 
     def test_a_directory_belongs_to_one_agent(self):
         self.serve()

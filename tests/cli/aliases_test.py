@@ -43,9 +43,15 @@ class Aliases(program.Case):
         self.out("doctor", "--data", store)
 
     def test_policies_take_the_strategy_names_of_real_time_updates(self):
-        self.serve("--memory", config='[[policy]]\nprefix = "a"\nstrategy = "last_write_wins"\n'
-                                      'otherwise = ["merge", "keep_old"]\n')
-        self.out("state", "put", "a", "1")
+        self.serve("--memory", config='[[policy]]\nprefix = "old"\nstrategy = "keep_old"\n'
+                                      '[[policy]]\nprefix = "new"\nstrategy = "merge"\n'
+                                      'otherwise = "last_write_wins"\n')
+        ada = self.attached_agent("ada")
+        for key, kept in ("new", "second"), ("old", "first"):
+            self.out("state", "put", key, "first")
+            ada.ask(op="offer", key=key, value="second", base=0, id=key)
+            self.waggle("sync", key)
+            self.assertEqual(self.out("state", "get", key).strip(), kept)
 
     def test_real_time_updates_take_the_strategy_names_of_policies(self):
         self.serve("--memory")

@@ -105,9 +105,16 @@ class Timetables(PresenceCase):
 
     def test_an_entity_becomes_durable_with_the_timetable_that_it_has(self):
         ada, = self.swarm("ada")
-        self.put(ada, "market", 1, 1, timetable={"every": "1d", "for": "8h"})
-        self.put(ada, "market", type="recurring", durable=True)
-        self.out("state", "get", "~presence/yard/market")
+        now = datetime.datetime.now(datetime.timezone.utc)
+        for name, hours_ago in ("open", 1), ("shut", 9):
+            start = (now - datetime.timedelta(hours=hours_ago)).isoformat()
+            self.put(ada, name, 1, 1, timetable={"from": start, "every": "1d", "for": "8h"})
+            self.put(ada, name, type="recurring", durable=True)
+            self.out("state", "get", "~presence/yard/" + name)
+        ada.end()
+        self.restart_coordinator()
+        near = self.json("presence", "near", "--space", "yard")["entities"]
+        self.assertEqual([one["entity"] for one in near], ["open"])
 
     def test_a_durable_entity_keeps_its_timetable_through_export_and_restart(self):
         self.swarm()
