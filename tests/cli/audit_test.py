@@ -8,13 +8,8 @@ import program
 class Audit(program.Case):
     def setUp(self):
         super().setUp()
-        self.out("keys", "new", "hive.key", coordinator=False)
+        self.issue_keys(*"abcd")
         self.authorized = self.directory / "authorized_keys"
-        for name in "abcd":
-            file = self.directory / f"{name}.key"
-            self.out("keys", "new", file, coordinator=False)
-            self.out("keys", "authorize", f"{file}.pub", "--id", name, "--authorized-keys",
-                     self.authorized, coordinator=False)
 
     def guarded(self, config=""):
         return self.serve("--key", self.directory / "hive.key", config=config)

@@ -249,12 +249,10 @@ class Security(LargeCase):
         self.assertEqual(self.files_holding(SECOND), [])
 
     def test_an_audit_verifies_a_detached_value_and_counts_a_large_one_as_unsigned(self):
-        for name in ("ada.key", "server.key"):
-            self.out("keys", "new", name)
-        authorized = ("--authorized-keys", "authorized")
-        self.out("keys", "authorize", "ada.key.pub", "--as", "ada", *authorized)
-        self.serve("--key", "server.key", *authorized)
-        keys = ("--key", "ada.key", "--coordinator-key", "server.key.pub")
+        self.issue_keys("ada")
+        authorized = ("--authorized-keys", "authorized_keys")
+        self.serve("--key", "hive.key")
+        keys = ("--key", "ada.key", "--coordinator-key", "hive.key.pub")
         ada = self.attached_agent("ada", *keys)
         self.assertTrue(ada.ask(op="put", key="small", value="hello", detach=True)["ok"])
         self.assertTrue(ada.ask(op="put", key="large", file=str(self.file("in", FIRST)))["ok"])

@@ -204,11 +204,8 @@ class Sealed(program.Case):
 
     def test_a_signature_is_of_what_is_stored(self):
         self.group("team")
-        for name in ("hive.key", "a.key"):
-            self.out("keys", "new", name, coordinator=False)
+        self.issue_keys("a")
         authorized = self.directory / "authorized_keys"
-        self.out("keys", "authorize", "a.key.pub", "--id", "a", "--authorized-keys", authorized,
-                 coordinator=False)
         self.serve("--key", self.directory / "hive.key", config=RULE + "signed = true\n")
         keys = ["--key", "a.key", "--coordinator-key", "hive.key.pub"]
         agent = self.attached_agent("a", *keys, "--group-key", "team")

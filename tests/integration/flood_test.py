@@ -88,12 +88,7 @@ class Flood(program.Case):
 
     @program.without_quarantine
     def test_a_crowd_of_strangers_before_a_coordinator_with_keys(self):
-        self.out("keys", "new", "hive.key", coordinator=False)
-        names = [f"a{i}" for i in range(AGENTS)] + ["late"]
-        for name in names:
-            self.out("keys", "new", f"{name}.key", coordinator=False)
-            self.out("keys", "authorize", f"{name}.key.pub", "--id", name, "--authorized-keys",
-                     "authorized_keys", coordinator=False)
+        self.issue_keys(*(f"a{i}" for i in range(AGENTS)), "late")
         def key(name):
             return ["--key", f"{name}.key", "--coordinator-key", "hive.key.pub"]
         coordinator = self.serve("--key", "hive.key", heartbeat=HEARTBEAT)

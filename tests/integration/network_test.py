@@ -27,13 +27,9 @@ class Links(program.Case):
         super().setUp()
         self.network = network.Network(self)
         self.hive = self.network.host()
-        self.out("keys", "new", "hive.key", coordinator=False)
         self.hosts = {name: self.network.host() for name in
                       ("near", "unplugged", "swallowed", "unheard", "deaf")}
-        for name in self.hosts:
-            self.out("keys", "new", f"{name}.key", coordinator=False)
-            self.out("keys", "authorize", f"{name}.key.pub", "--id", name, "--authorized-keys",
-                     "authorized_keys", coordinator=False)
+        self.issue_keys(*self.hosts)
         with self.hive:
             self.serve("--key", "hive.key", listen=f"tcp://{self.hive.address}:0")
         self.sent = 0
