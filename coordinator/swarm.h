@@ -29,9 +29,9 @@
 #include "coordinator/services/subscription_service.h"
 #include "coordinator/services/tree_service.h"
 #include "coordinator/services/wait_service.h"
-#include "coordinator/services/write_pipeline.h"
 #include "coordinator/tasks/task_service.h"
 #include "coordinator/values/value_service.h"
+#include "coordinator/writes/write_pipeline.h"
 
 namespace waggle::coord {
 

@@ -67,11 +67,11 @@ COORDINATOR_ORDER = """
     tasks/task_assignment tasks/task_cancellation tasks/task_groups proposals/proposal_service
     mail/mailboxes mail/mail_service services/wait_service
     services/conflict_inbox services/conflict_service values/value_service
-    services/object_resolver
+    writes/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_writers
     services/ephemeral_service services/retention services/key_expiry
-    services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
-    services/write_pipeline services/key_stream services/subscription_service
+    writes/ancestor_loader writes/key_writer writes/dry_run writes/waiting_writes
+    writes/write_pipeline services/key_stream services/subscription_service
     services/lost_agents claims/claimants services/activity
     rounds/key_answers offers/answer_list offers/answer_intake offers/joined_offers
     rounds/instance_votes offers/offer_bases rounds/round rounds/rounds rounds/round_survey

@@ -10,8 +10,8 @@
 
 #include "coordinator/admission/commit_gate.h"
 #include "coordinator/services/conflict_service.h"
-#include "coordinator/services/object_resolver.h"
 #include "coordinator/state/ledger.h"
+#include "coordinator/writes/object_resolver.h"
 #include "features/tree/index.h"
 #include "resolver/apply.h"
 

@@ -27,8 +27,8 @@ waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} LIBS waggle_sim_world LABEL
 # the libraries that hold the originals. A longer run: ./dev mutants
 set(mutated_sources
   agent/agent.cc agent/following/full_follower.cc agent/writing/outbox.cc coordinator/reads.cc
-  coordinator/claims/claim_service.cc coordinator/services/key_writer.cc
-  coordinator/proposals/proposal_service.cc coordinator/services/write_pipeline.cc
+  coordinator/claims/claim_service.cc coordinator/writes/key_writer.cc
+  coordinator/proposals/proposal_service.cc coordinator/writes/write_pipeline.cc
   coordinator/state/ledger.cc coordinator/state/step_context.cc coordinator/state/swarm_state.cc
   coordinator/state/writers.cc
   coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc

@@ -53,7 +53,7 @@ MUTANTS = [
          "state_.restore(std::move(records))",
          "(state_.restore(std::move(records)), Hlc())")]),
     ("a stamp from the future is believed", "HLC guard off", [
-        ("coordinator/services/write_pipeline.cc",
+        ("coordinator/writes/write_pipeline.cc",
          "HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())", "false")]),
     ("claims end by the wall clock", "lease on wall clock", [
         ("coordinator/claims/claim_service.cc", "table_.due(step_.now())",
@@ -72,7 +72,7 @@ MUTANTS = [
         ("coordinator/state/writers.cc",
          'WAGGLE_CHECK(seq == line.through.next(), "a seq was consumed out of order");', ";")]),
     ("a group makes a commit of each of its keys", "batch split over two revisions", [
-        ("coordinator/services/key_writer.cc", "ledger_.commit(std::move(changes), author, *permit);",
+        ("coordinator/writes/key_writer.cc", "ledger_.commit(std::move(changes), author, *permit);",
          """for (Change& change : changes) {
       auto alone = std::make_shared<Record>(*change.record);
       alone->version = ledger_.head().next();

@@ -1,4 +1,4 @@
-#include "coordinator/services/key_writer.h"
+#include "coordinator/writes/key_writer.h"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "coordinator/services/waiting_writes.h"
+#include "coordinator/writes/waiting_writes.h"
 
 #include <algorithm>
 #include <memory>

@@ -20,12 +20,12 @@
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/offers/spent_offers.h"
-#include "coordinator/services/dry_run.h"
-#include "coordinator/services/key_writer.h"
-#include "coordinator/services/waiting_writes.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "coordinator/values/value_service.h"
+#include "coordinator/writes/dry_run.h"
+#include "coordinator/writes/key_writer.h"
+#include "coordinator/writes/waiting_writes.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {

@@ -1,4 +1,4 @@
-#include "coordinator/services/dry_run.h"
+#include "coordinator/writes/dry_run.h"
 
 #include <algorithm>
 #include <charconv>

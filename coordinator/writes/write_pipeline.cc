@@ -1,4 +1,4 @@
-#include "coordinator/services/write_pipeline.h"
+#include "coordinator/writes/write_pipeline.h"
 
 #include <algorithm>
 #include <cstddef>

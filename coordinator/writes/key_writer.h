@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "coordinator/admission/commit_gate.h"
-#include "coordinator/services/ancestor_loader.h"
 #include "coordinator/services/conflict_service.h"
-#include "coordinator/services/object_resolver.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "coordinator/writes/ancestor_loader.h"
+#include "coordinator/writes/object_resolver.h"
 #include "crdt/rules/verdict.h"
 
 namespace waggle::coord {

@@ -1,4 +1,4 @@
-#include "coordinator/services/ancestor_loader.h"
+#include "coordinator/writes/ancestor_loader.h"
 
 #include <algorithm>
 #include <utility>
