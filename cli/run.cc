@@ -10,7 +10,7 @@
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 #include "cli/source_commit.h"
-#include "features/presence/time_zone.h"
+#include "features/time_zones/time_zone.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
 #include "runtime/io/addresses/beacon.h"
@@ -42,7 +42,7 @@ AgentRuntimeOptions agent_options(const Config& config) {
 }
 
 int version(const CommandLine& line, const Config& /*config*/) {
-  const std::string zones = presence::time_zone_version("UTC");
+  const std::string zones = time_zone_version("UTC");
   const std::string text = fmt::format("waggle {} (commit {})\ntime zone database {}\n",
                                        WAGGLE_VERSION, source_commit(), zones);
   Json out;

@@ -1,8 +1,8 @@
 set(zones "${CMAKE_CURRENT_BINARY_DIR}/time_zone_data.cc")
 add_custom_command(OUTPUT "${zones}"
   COMMAND ${CMAKE_COMMAND} "-DZIC=${WAGGLE_ZIC}" "-DTZDATA=${WAGGLE_TZDATA}" "-DOUTPUT=${zones}"
-          -P "${CMAKE_CURRENT_SOURCE_DIR}/presence/time_zone_data.cmake"
-  DEPENDS "${WAGGLE_TZDATA}" presence/time_zone_data.cmake presence/time_zone_data.cc.in
+          -P "${CMAKE_CURRENT_SOURCE_DIR}/time_zones/time_zone_data.cmake"
+  DEPENDS "${WAGGLE_TZDATA}" time_zones/time_zone_data.cmake time_zones/time_zone_data.cc.in
   VERBATIM)
 waggle_apart("${zones}")
 

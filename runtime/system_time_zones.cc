@@ -10,8 +10,8 @@
 
 #include "base/mutex.h"
 #include "base/text.h"
-#include "features/presence/time_zone.h"
-#include "features/presence/time_zone_data.h"
+#include "features/time_zones/time_zone.h"
+#include "features/time_zones/time_zone_data.h"
 
 namespace waggle {
 namespace {
@@ -29,13 +29,13 @@ std::string read_zone_file(std::string_view name) {
   return std::ifstream(path, std::ios::binary).read(bytes.data(), std::ssize(bytes)) ? bytes : "";
 }
 
-std::optional<presence::TimeZone> read_system_zone(std::string_view name) {
+std::optional<TimeZone> read_system_zone(std::string_view name) {
   constexpr std::string_view kHeading = "# version 2";
   const std::string index = read_zone_file("tzdata.zi");
   if (!index.starts_with(kHeading)) return std::nullopt;
   const std::string version =
       index.substr(0, index.find_first_of("\r\n")).substr(kHeading.size() - 1);
-  if (version < presence::time_zone_data().version) return std::nullopt;
+  if (version < time_zone_data().version) return std::nullopt;
   // Debian 13 has no files for older names. The index lists each as "L TARGET NAME".
   for (std::size_t end = 0;
        (end = index.find(" " + std::string(name) + "\n", end + 1)) != std::string::npos;) {
@@ -43,22 +43,22 @@ std::optional<presence::TimeZone> read_system_zone(std::string_view name) {
     if (index.compare(start, 2, "L ") == 0 && start + 2 < end)
       name = std::string_view(index).substr(start + 2, end - start - 2);
   }
-  auto rules = presence::ZoneRules::parse(read_zone_file(name));
+  auto rules = ZoneRules::parse(read_zone_file(name));
   if (!rules) return std::nullopt;
-  return presence::TimeZone{*std::move(rules), printable(version, 32)};
+  return TimeZone{*std::move(rules), printable(version, 32)};
 }
 
 struct SystemZones {
   Mutex mutex;
-  std::map<std::string_view, std::optional<presence::TimeZone>> zones WAGGLE_GUARDED_BY(mutex);
+  std::map<std::string_view, std::optional<TimeZone>> zones WAGGLE_GUARDED_BY(mutex);
 };
 
-const presence::TimeZone* find_system_zone(std::string_view name) {
+const TimeZone* find_system_zone(std::string_view name) {
   // Never destroyed: other threads may outlive the start of the process's exit.
   static SystemZones& cache = *new SystemZones();
   const MutexLock lock(cache.mutex);
   const auto [found, added] = cache.zones.try_emplace(name);  // a built-in name, which lasts
-  std::optional<presence::TimeZone>& zone = found->second;
+  std::optional<TimeZone>& zone = found->second;
   if (added) zone = read_system_zone(name);
   return zone ? &*zone : nullptr;
 }
@@ -66,7 +66,7 @@ const presence::TimeZone* find_system_zone(std::string_view name) {
 }  // namespace
 
 void use_system_time_zones() {
-  presence::prefer_time_zones(find_system_zone);
+  prefer_time_zones(find_system_zone);
 }
 
 }  // namespace waggle

@@ -10,7 +10,7 @@
 #include "consensus/ballot.h"
 #include "consensus/limits.h"
 #include "coordinator/schedules/cron.h"
-#include "features/presence/time_zone.h"
+#include "features/time_zones/time_zone.h"
 #include "ops/builders.h"
 #include "ops/durations.h"
 #include "protocol/shape.h"
@@ -363,7 +363,7 @@ const SectionSetting<Schedule> kScheduleSettings[] = {
     {"time_zone", "\"UTC\"", "Time zone of `cron`, such as \"Europe/Berlin\".",
      [](Schedule& schedule, const RawValue& raw) {
        const Status read = store(as_text(raw, "a time zone"), schedule.time_zone);
-       return read ? presence::check_time_zone(schedule.time_zone) : read;
+       return read ? check_time_zone(schedule.time_zone) : read;
      }},
     {"task", "\"\"",
      "Task document to add instead of running a round, such as { title = \"report\" }.",

@@ -12,7 +12,7 @@
 
 #include "base/parse_number.h"
 #include "base/text.h"
-#include "features/presence/time_zone.h"
+#include "features/time_zones/time_zone.h"
 
 namespace waggle {
 namespace {
@@ -97,8 +97,7 @@ std::string Cron::take_zone(std::string& expression) {
 }
 
 Result<Cron> Cron::parse(std::string_view expression, std::string_view zone) {
-  for (const Status& valid :
-       {check_length("cron", expression, kCronBytes), presence::check_time_zone(zone)})
+  for (const Status& valid : {check_length("cron", expression, kCronBytes), check_time_zone(zone)})
     if (!valid) return std::unexpected(valid.error());
   std::vector<std::string> words = cron_words(std::string(expression));
   for (const auto& [alias, meaning] : kCronAliases)
@@ -106,8 +105,7 @@ Result<Cron> Cron::parse(std::string_view expression, std::string_view zone) {
   Cron cron;
   const std::array fields{&cron.minutes_, &cron.hours_, &cron.days_, &cron.months_,
                           &cron.weekdays_};
-  if (!words.empty() &&
-      (presence::check_time_zone(words.front()) || presence::check_time_zone(words.back())))
+  if (!words.empty() && (check_time_zone(words.front()) || check_time_zone(words.back())))
     return failed(Code::kRejected,
                   "cron: give the time zone separately, or begin with CRON_TZ=ZONE");
   if (words.size() != fields.size())
@@ -140,9 +138,9 @@ bool Cron::matches_a_date() const {
 }
 
 std::int64_t Cron::next_local_after(std::int64_t local) const {
-  local += kCronMinute - presence::to_civil_time(local).millis;
+  local += kCronMinute - to_civil_time(local).millis;
   while (true) {
-    const presence::CivilTime at = presence::to_civil_time(local);
+    const CivilTime at = to_civil_time(local);
     const bool day = either_day_ ? days_[at.day] || weekdays_[at.weekday]
                                  : days_[at.day] && weekdays_[at.weekday];
     if (!day || !months_[at.month])
@@ -157,12 +155,12 @@ std::int64_t Cron::next_local_after(std::int64_t local) const {
 }
 
 std::int64_t Cron::next_fixed_after(std::int64_t wall_millis, std::int64_t local) const {
-  local = std::max(local, presence::to_local_time(zone_, wall_millis));
+  local = std::max(local, to_local_time(zone_, wall_millis));
   std::optional<std::int64_t> due = wall_millis;
   while (*due <= wall_millis) {
     local = next_local_after(local);
-    due = presence::from_local_time(zone_, local);
-    while (!due) due = presence::from_local_time(zone_, local += kCronMinute);
+    due = from_local_time(zone_, local);
+    while (!due) due = from_local_time(zone_, local += kCronMinute);
   }
   return *due;
 }
@@ -170,9 +168,9 @@ std::int64_t Cron::next_fixed_after(std::int64_t wall_millis, std::int64_t local
 std::int64_t Cron::next_after(std::int64_t wall_millis, std::int64_t served_local) const {
   if (hours_.count() < 24) return next_fixed_after(wall_millis, served_local);
   for (std::int64_t from = wall_millis + 1;;) {
-    const std::int64_t offset = presence::to_local_time(zone_, from) - from;
+    const std::int64_t offset = to_local_time(zone_, from) - from;
     const std::int64_t due = next_local_after(from + offset - 1) - offset;
-    from = presence::next_clock_change(zone_, from).value_or(INT64_MAX);
+    from = next_clock_change(zone_, from).value_or(INT64_MAX);
     if (due < from) return due;
   }
 }

@@ -10,8 +10,8 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "coordinator/schedules/schedule_document.h"
-#include "features/presence/time_zone.h"
 #include "features/tasks/task.h"
+#include "features/time_zones/time_zone.h"
 
 namespace waggle {
 namespace {
@@ -49,7 +49,7 @@ std::string rhythm_of(const ScheduleInfo& info) {
 }
 
 std::string scheduled_task_id(const std::string& name, std::int64_t wall_millis) {
-  const presence::CivilTime at = presence::to_civil_time(wall_millis);
+  const CivilTime at = to_civil_time(wall_millis);
   return fmt::format("{}-{:04}{:02}{:02}T{:02}{:02}{:02}.{:03}Z", name, at.year, at.month, at.day,
                      at.hour, at.minute, at.millis / 1'000, at.millis % 1'000);
 }
@@ -75,7 +75,7 @@ Scheduler::Timer& Scheduler::add_timer(const std::shared_ptr<const Schedule>& sc
   Timer& timer = timers_[next_index_++] = Timer{{*schedule}, schedule};
   if (!schedule->cron.empty()) {
     timer.cron = Cron::parse(schedule->cron, schedule->time_zone).value();
-    timer.info.time_zone_version = presence::time_zone_version(schedule->time_zone);
+    timer.info.time_zone_version = time_zone_version(schedule->time_zone);
   }
   if (const std::string task = std::exchange(timer.info.schedule.task, {}); !task.empty())
     timer.info.task_title = read_task(schedule->name, task).value().title;
@@ -159,8 +159,7 @@ std::int64_t Scheduler::Timer::wall_time_after(std::int64_t wall_millis) const {
 
 void Scheduler::Timer::mark_served(std::int64_t due_wall_millis) {
   period_start = due_wall_millis;
-  served_local =
-      std::max<std::int64_t>(presence::to_local_time(info.schedule.time_zone, due_wall_millis), 0);
+  served_local = std::max<std::int64_t>(to_local_time(info.schedule.time_zone, due_wall_millis), 0);
 }
 
 // Looks back twice as far each time, so that the work does not grow with the length of an outage.

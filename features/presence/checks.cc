@@ -10,8 +10,8 @@
 #include "features/presence/codec.h"
 #include "features/presence/geometry.h"
 #include "features/presence/limits.h"
-#include "features/presence/time_zone.h"
 #include "features/presence/timetable.h"
+#include "features/time_zones/time_zone.h"
 
 namespace waggle::presence {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "features/presence/time_zone.h"
+#include "features/time_zones/time_zone.h"
 
 namespace waggle::presence {
 namespace {

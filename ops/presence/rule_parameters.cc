@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "features/presence/checks.h"
 #include "features/presence/region.h"
-#include "features/presence/time_zone.h"
+#include "features/time_zones/time_zone.h"
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/values.h"
@@ -43,7 +43,7 @@ Result<std::int64_t> window_time(const std::string& text, const std::string& zon
   for (const char* omitted : {"Z", ":00Z", "T00:00:00Z"}) {
     const Result<std::int64_t> local = parse_timestamp(text + omitted);
     if (!local) continue;
-    if (const auto time = presence::from_local_time(zone, *local / 1'000)) return *time;
+    if (const auto time = from_local_time(zone, *local / 1'000)) return *time;
     return wrong(fmt::format("{} does not exist in {}, because the clocks skip it", text, zone));
   }
   return std::unexpected(micros.error());
@@ -94,14 +94,13 @@ Result<presence::TimeWindow> time_window_from(const Json& object) {
   if (!given) return std::unexpected(given.error());
   const std::string zone = given->text("time_zone");
   if (given->has("time_zone"))
-    if (const Status known = presence::check_time_zone(zone); !known)
-      return std::unexpected(known.error());
+    if (const Status known = check_time_zone(zone); !known) return std::unexpected(known.error());
   const Result<std::int64_t> from = window_bound(*given, "from");
   if (!from) return std::unexpected(from.error());
   const Result<std::int64_t> until = window_bound(*given, "until");
   if (!until) return std::unexpected(until.error());
   // It would count as not given, so that periods start at local midnight.
-  if (*from == 0 && given->has("from") && !zone.empty() && presence::to_local_time(zone, 0) != 0)
+  if (*from == 0 && given->has("from") && !zone.empty() && to_local_time(zone, 0) != 0)
     return wrong(R"(with "time_zone", "from" must be later than 1970-01-01T00:00:00Z)");
   presence::TimeWindow window{*from, *until, duration_from(*given, "every"),
                               duration_from(*given, "for"), zone};

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/check.h"
-#include "features/presence/zone_rules.h"
+#include "features/time_zones/zone_rules.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
 
@@ -25,11 +25,11 @@ testing::Seeds seeds() {
 }
 
 void try_input(const std::uint8_t* data, std::size_t size) {
-  const auto rules = presence::ZoneRules::parse(testing::Input(data, size).rest());
+  const auto rules = ZoneRules::parse(testing::Input(data, size).rest());
   if (!rules) return;
   for (std::int64_t time : {INT64_MIN / 2'000, std::int64_t{0}, INT64_MAX / 2'000})
     for (int count = 0; count < 8; ++count) {
-      WAGGLE_CHECK(std::abs(rules->offset_at(time)) <= presence::ZoneRules::kLargestOffset);
+      WAGGLE_CHECK(std::abs(rules->offset_at(time)) <= ZoneRules::kLargestOffset);
       const auto next = rules->next_change(time);
       if (!next) break;
       WAGGLE_CHECK(*next > time);

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 
 #include "features/presence/checks.h"
-#include "features/presence/time_zone.h"
-#include "features/presence/time_zone_data.h"
 #include "features/presence/timetable.h"
+#include "features/time_zones/time_zone.h"
+#include "features/time_zones/time_zone_data.h"
 
 namespace waggle::presence::local_time_test {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace waggle::presence {
+namespace waggle {
 
 // Days since 1970-01-01. `month` counts from 1.
 [[nodiscard]] std::int64_t first_day_of(std::int64_t year, std::int64_t month);
@@ -56,4 +56,4 @@ class ZoneRules {
   std::int64_t yearly_from_ = INT64_MIN;  // the last time that the file lists
 };
 
-}  // namespace waggle::presence
+}  // namespace waggle

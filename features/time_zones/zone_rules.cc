@@ -1,11 +1,11 @@
-#include "features/presence/zone_rules.h"
+#include "features/time_zones/zone_rules.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdlib>
 #include <iterator>
 
-namespace waggle::presence {
+namespace waggle {
 
 // Counts from March, so that a leap day is the last of its year.
 std::int64_t first_day_of(std::int64_t year, std::int64_t month) {
@@ -168,4 +168,4 @@ std::optional<std::int64_t> ZoneRules::next_change(std::int64_t time) const {
   return std::ranges::upper_bound(changes, time, {}, &Change::at)->at;
 }
 
-}  // namespace waggle::presence
+}  // namespace waggle

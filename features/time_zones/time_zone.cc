@@ -1,4 +1,4 @@
-#include "features/presence/time_zone.h"
+#include "features/time_zones/time_zone.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -8,9 +8,9 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "features/presence/time_zone_data.h"
+#include "features/time_zones/time_zone_data.h"
 
-namespace waggle::presence {
+namespace waggle {
 namespace {
 
 TimeZoneSource preferred_zones = nullptr;
@@ -94,4 +94,4 @@ CivilTime to_civil_time(std::int64_t local) {
           .millis = millis % 60'000};
 }
 
-}  // namespace waggle::presence
+}  // namespace waggle

@@ -6,7 +6,7 @@
 #include <span>
 #include <string_view>
 
-namespace waggle::presence {
+namespace waggle {
 
 struct TimeZoneData {
   struct File {
@@ -20,4 +20,4 @@ struct TimeZoneData {
 
 [[nodiscard]] TimeZoneData time_zone_data();
 
-}  // namespace waggle::presence
+}  // namespace waggle

@@ -1,4 +1,4 @@
-#include "features/presence/zone_rules.h"
+#include "features/time_zones/zone_rules.h"
 
 #include <chrono>
 #include <cstdlib>
@@ -7,10 +7,10 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "features/presence/time_zone.h"
-#include "features/presence/time_zone_data.h"
+#include "features/time_zones/time_zone.h"
+#include "features/time_zones/time_zone_data.h"
 
-namespace waggle::presence::zone_rules_test {
+namespace waggle::zone_rules_test {
 namespace {
 
 // A file that lists no change, so that its footer decides.
@@ -90,4 +90,4 @@ BOOST_AUTO_TEST_CASE(civil_times_agree_with_the_standard_calendar) {
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
-}  // namespace waggle::presence::zone_rules_test
+}  // namespace waggle::zone_rules_test

@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "features/presence/zone_rules.h"
+#include "features/time_zones/zone_rules.h"
 
-namespace waggle::presence {
+namespace waggle {
 
 struct TimeZone {
   ZoneRules rules;
@@ -44,4 +44,4 @@ struct CivilTime {
 };
 [[nodiscard]] CivilTime to_civil_time(std::int64_t local);
 
-}  // namespace waggle::presence
+}  // namespace waggle
