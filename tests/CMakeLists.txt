@@ -84,10 +84,16 @@ function(waggle_skipped_test name reason)
 endfunction()
 
 # waggle_python_tests(<prefix> [<VAR=value>...]) adds <prefix>_foo_test for each foo_test.py of this
-# folder. The variable foo_test_launcher may name a program that starts it.
+# folder, and of its subfolders without a CMakeLists.txt. The variable foo_test_launcher may name a
+# program that starts it.
 function(waggle_python_tests prefix)
-  file(GLOB scripts CONFIGURE_DEPENDS *_test.py)
+  file(GLOB scripts CONFIGURE_DEPENDS *_test.py */*_test.py)
   foreach(script IN LISTS scripts)
+    get_filename_component(folder "${script}" DIRECTORY)
+    if(EXISTS "${folder}/CMakeLists.txt" AND NOT folder STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+      continue()
+    endif()
+    set_property(GLOBAL APPEND PROPERTY WAGGLE_REGISTERED "${script}")
     get_filename_component(stem "${script}" NAME_WE)
     waggle_add_test(${prefix}_${stem} COMMAND ${${stem}_launcher} "${python}" "${script}"
       ENVIRONMENT ${ARGN})

@@ -27,7 +27,7 @@ NEVER_DRAWN = {
         "schedule_add schedule_remove schedule_pause schedule_resume schedule_run",
     "When it returns depends on timing; tests/cli checks it":
         "task_wait stop_waiting",
-    "The model does not follow refusals after a restart; tests/cli/refused_work_test.py does":
+    "The model does not follow refusals after a restart; refused_work_test.py does":
         "refused_list refused_dismiss refused_keep",
     "The model has no messages or profiles; the workload mailbox checks messages":
         "message_send message_receive message_ack inbox agent_describe agent_forget",

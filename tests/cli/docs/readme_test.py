@@ -12,7 +12,7 @@ import time
 
 from program import PATIENCE, PROGRAM, Case, Stream, environment, main
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glob("docs/**/*.md")])
 INDEX = ROOT / "docs/README.md"
 GENERATED = {ROOT / f"docs/reference/{name}.md"

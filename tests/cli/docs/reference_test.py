@@ -6,7 +6,7 @@ import subprocess
 
 import program
 
-DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs" / "reference"
+DOCS = pathlib.Path(__file__).resolve().parents[3] / "docs" / "reference"
 PAGES = {"cli": "cli.md", "config": "configuration.md", "operations": "operations.md",
          "replies": "replies.md"}
 

@@ -6,7 +6,7 @@ import sys
 
 import program
 
-DEMO = pathlib.Path(__file__).resolve().parents[2] / "examples/presence/demo.py"
+DEMO = pathlib.Path(__file__).resolve().parents[3] / "examples/presence/demo.py"
 TRACKS = "0\t1.0\t1.5\t2\n0\t2.0\t-1\t2\n10\t1.0\t2.5\t3\n"
 
 

@@ -6,7 +6,7 @@ import sys
 
 import program
 
-DEMO = pathlib.Path(__file__).resolve().parents[2] / "examples/note_sync/notes_demo.py"
+DEMO = pathlib.Path(__file__).resolve().parents[3] / "examples/note_sync/notes_demo.py"
 TEXTS = {"empty.txt": b"", "a/same.md": b"\xef\xbb\xbfBOM\r\nCRLF\r\n", "b/same.md": b"no newline",
          "a/deep/grüße *?.txt": "one\u2028line\n\n\n".encode(), ".hidden": b"x\ry\r"}
 
