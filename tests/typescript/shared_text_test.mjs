@@ -67,7 +67,7 @@ for (const seed of [1, 2, 3])
     for (const number of screens.keys()) {
       const onChange = ({ value }) => (screens[number] = value);
       const onError = (error) => /may be misplaced/.test(error) || swarm.errors.push(error);
-      texts.push((await open(swarm, `typist${number}`, { onChange, onError }))[0]);
+      texts.push((await open(swarm, `typist${number}`, { onChange }, { onError }))[0]);
     }
     swarm.latency = 3;
     for (let turn = 0; turn < 300; turn++) {
@@ -158,12 +158,11 @@ await scenario("closing the agent stores the queued edits", async (swarm) => {
 });
 
 await scenario("a key of another type is refused", async (swarm) => {
-  const refusals = [];
-  const [text, ada] = await open(swarm, "ada", { onError: (error) => refusals.push(error.reason) });
+  const [text, ada] = await open(swarm, "ada");
   await ada.incr("notes");
   text.insert(0, "x");
   await assert.rejects(text.saved(), { reason: "type_mismatch" });
-  assert.deepEqual([text.value, refusals], ["", ["type_mismatch"]]);
+  assert.deepEqual([text.value, swarm.errors.pop().reason], ["", "type_mismatch"]);
   await text.close();
   await assert.rejects(ada.sharedText("notes"), { reason: "type_mismatch" });
 });

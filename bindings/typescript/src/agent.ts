@@ -21,13 +21,12 @@ import { HeldClaims } from "./held_claims.js";
 import { Holdings, type Restoration } from "./holdings.js";
 import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
-import { LocalCopy } from "./local_copy.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
 import { runAtPageEnd } from "./page_end.js";
 import { writesOf } from "./received_versions.js";
-import { SharedText, type SharedTextOptions, type TextOwner } from "./shared_text.js";
+import { SharedText, type SharedTextOptions } from "./shared_text.js";
 import { Supervisor } from "./supervisor.js";
 import { TaskBatches, type TaskLease, type TaskSource } from "./task_batches.js";
 import type { Request } from "./transport.js";
@@ -299,7 +298,9 @@ export class Agent extends Client {
    */
   async sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
     if (this.texts.has(key)) throw new Rejected(`the shared text '${key}' is already open`);
-    const text = new SharedText(key, this.textOwner(key), options);
+    const { connection, membership, calls, openWrites, texts } = this;
+    const owner = { connection, membership, calls, openWrites, texts, warn: this.warn.bind(this) };
+    const text = new SharedText(key, owner, options);
     this.texts.set(key, text);
     try {
       await text.open();
@@ -397,22 +398,6 @@ export class Agent extends Client {
     const { onProposal } = this.options;
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
     onAbort(closed, runAtPageEnd(this.leavePage.bind(this)));
-  }
-
-  private textOwner(key: string): TextOwner {
-    const { calls, connection, openWrites } = this;
-    return {
-      session: () => this.membership.latest!,
-      follow: (onChange) =>
-        new LocalCopy(connection, () => this.currentCursor(key), key, { onChange }),
-      read: (name, args) => calls.run(name, args, { internal: name === "list" }),
-      write: (name, args, { ended }) =>
-        openWrites.track(key, calls.run(name, args, { until: ended })),
-      track: (work) => openWrites.track(key, work),
-      report: connection.report,
-      onClose: () => this.texts.delete(key),
-      closed: connection.closed,
-    };
   }
 
   private lease<Grant extends GrantReply>(

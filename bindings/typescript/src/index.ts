@@ -43,7 +43,7 @@ export * from "./generated/types.js";
 export type { Json, JsonObject } from "./json.js";
 export type { CopiedRecord, LocalCopy, LocalCopyOptions } from "./local_copy.js";
 export type { Offer, Offers, StateRequest } from "./offers.js";
-export type { SharedText, SharedTextOptions, TextChange } from "./shared_text.js";
+export type { SharedText, SharedTextOptions } from "./shared_text.js";
 export type { ByteSource } from "./uploads.js";
 export { type Duration, type Input, type Value, valueOf } from "./values.js";
 export type { Ballot, ProposalHandler } from "./voter.js";

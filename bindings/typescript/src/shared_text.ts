@@ -5,52 +5,39 @@
 // to the last one. Between batches the draft takes a newer revision, unless comparing the texts
 // leaves the place of a queued edit in doubt. Only a lost view, as in a restart, forces a guess.
 
-import { backOff, ignore, pause, Scope } from "./cancellation.js";
+import { backOff, ignore, pause } from "./cancellation.js";
+import type { Connection } from "./connection.js";
 import { parseCursor, type Position } from "./cursors.js";
 import { Conflict, isTemporary, Rejected, Timeout, type WaggleError } from "./errors.js";
-import type { OperationName } from "./generated/types.js";
 import { type JsonObject, wellFormed } from "./json.js";
-import type { LocalCopy } from "./local_copy.js";
-import { ownerOf, type Session } from "./membership.js";
+import { LocalCopy } from "./local_copy.js";
+import type { MemberCalls } from "./member_calls.js";
+import { type Membership, ownerOf, type Session } from "./membership.js";
+import type { OpenWrites } from "./open_writes.js";
 import { type Step, TextDraft } from "./text_draft.js";
-import {
-  commonSuffix,
-  editBetween,
-  editsBetween,
-  moveIndex,
-  splitsPair,
-  type TextEdit,
-} from "./text_edits.js";
+import { editBetween, editsBetween, moveIndex, splitsPair, type TextEdit } from "./text_edits.js";
 import { uniqueId } from "./unique_id.js";
 import { valueOf } from "./values.js";
 
 const REREAD_INTERVAL = 500;
 
-export interface TextChange {
-  value: string;
-  /** Returns the new place of an index of the previous value, such as a caret. */
-  move: (index: number) => number;
-}
-
 export interface SharedTextOptions {
-  /** Called when others' edits or a refusal have changed the value. Own edits do not call it. */
-  onChange?: (change: TextChange) => void;
-  /** Is told of an edit that is refused and undone, or may be misplaced. Default: the agent's. */
-  onError?: (error: unknown) => void;
+  /**
+   * Called when others' edits or a refusal have changed the value, but not for own edits. `move`
+   * returns the new place of an index of the previous value, such as a caret.
+   */
+  onChange?: (change: { value: string; move: (index: number) => number }) => void;
 }
 
 /** What a text needs of its agent. */
-export interface TextOwner {
-  session(): Session;
-  follow(onChange: () => void): LocalCopy;
-  read(name: OperationName, args: JsonObject): Promise<JsonObject>;
-  /** Fails instead of continuing in a later membership. */
-  write(name: OperationName, args: JsonObject, session: Session): Promise<JsonObject>;
-  /** Counts the work as an unanswered write. */
-  track(work: Promise<void>): Promise<void>;
-  report(error: unknown): void;
-  onClose(): void;
-  closed: AbortSignal;
+interface TextOwner {
+  connection: Connection;
+  membership: Membership;
+  calls: MemberCalls;
+  openWrites: OpenWrites;
+  warn(error: Error): void;
+  /** The agent's open texts, by key. */
+  texts: Map<string, SharedText>;
 }
 
 /** A step without a final result. If it has applied, a version after `since` has its `tag`. */
@@ -73,7 +60,7 @@ function hasLostBase(error: WaggleError): boolean {
 /** Indexes and counts are those of a JavaScript string. */
 export class SharedText {
   private readonly draft = new TextDraft();
-  private readonly lifetime: Scope;
+  private readonly closed: AbortSignal;
   private readonly copy: LocalCopy;
   /** The revision that positions refer to. */
   private base: Position = { epoch: "", revision: 0 };
@@ -94,8 +81,9 @@ export class SharedText {
     private readonly owner: TextOwner,
     private readonly options: SharedTextOptions,
   ) {
-    this.lifetime = new Scope(owner.closed);
-    this.copy = owner.follow(() => this.takeCopy());
+    this.closed = owner.connection.closed;
+    const onChange = () => this.takeCopy();
+    this.copy = new LocalCopy(owner.connection, () => this.readCursor(), key, { onChange });
   }
 
   /** The text with all own edits. */
@@ -118,9 +106,7 @@ export class SharedText {
 
   /** Replaces the one range that differs. `caret` tells which of several equal letters is new. */
   set(value: string, caret = value.length): void {
-    const old = this.value;
-    const kept = commonSuffix(old, value.slice(caret));
-    this.edit(editBetween(old.slice(0, old.length - kept), value.slice(0, value.length - kept)));
+    this.edit(editBetween(this.value, value, caret));
   }
 
   /** Waits until all edits are stored, however long an outage lasts. Throws if one is refused. */
@@ -132,8 +118,7 @@ export class SharedText {
   async close(): Promise<void> {
     this.isOpen = false;
     await this.saved().finally(() => {
-      if (!this.lifetime.aborted) this.owner.onClose();
-      this.lifetime.abort();
+      if (this.owner.texts.get(this.key) === this) this.owner.texts.delete(this.key);
       this.copy.close();
     });
   }
@@ -154,14 +139,13 @@ export class SharedText {
   sendQueued(isLast = false): void {
     if (this.failures.length > 0 || !this.draft.hasEdits) return;
     // The server accepts only a revision that it has told this membership about.
-    if (!this.author)
-      this.owner.read("list", { glob: this.key, limit: 1, keys_only: true }).catch(ignore);
-    this.author ??= this.owner.session();
+    if (!this.author) this.readCursor().catch(ignore);
+    this.author ??= this.owner.membership.latest!;
     for (const step of this.draft.takeSteps(isLast)) this.replies.add(this.send(step, this.author));
   }
 
   private edit({ index, count, text }: TextEdit): void {
-    this.owner.closed.throwIfAborted();
+    this.closed.throwIfAborted();
     if (!this.isOpen) throw new Rejected(`the shared text '${this.key}' is closed`);
     const { value } = this;
     const isIndex = (at: number) =>
@@ -176,12 +160,12 @@ export class SharedText {
 
   private async sendAll(): Promise<void> {
     this.refusal = undefined;
-    for (let failures = 0; this.draft.hasEdits && !this.lifetime.aborted;) {
+    for (let failures = 0; this.draft.hasEdits && !this.closed.aborted;) {
       this.sendQueued();
       for (const reply of this.replies) await reply;
       this.replies.clear();
       failures = this.failures.length > 0 ? failures + 1 : 0;
-      if (failures > 0) await this.owner.track(this.recover(failures));
+      if (failures > 0) await this.owner.openWrites.track(this.key, this.recover(failures));
       else if (this.draft.hasEdits) await this.reread(); // the copy may never catch up with a typist
     }
     this.sending = undefined;
@@ -199,7 +183,8 @@ export class SharedText {
     const as_of = `${this.base.epoch}@${this.base.revision}`;
     const args = { key: this.key, ...position, as_of, metadata: { edit: tag } };
     try {
-      const { revision } = await this.owner.write(op, args, author);
+      const write = this.owner.calls.run(op, args, { until: author.ended });
+      const { revision } = await this.owner.openWrites.track(this.key, write);
       this.confirmed = Math.max(this.confirmed, Number(revision));
       this.draft.settle(step, "applied");
     } catch (thrown) {
@@ -212,11 +197,11 @@ export class SharedText {
 
   /** Finds out which failed steps were applied, and queues the others again. */
   private async recover(failures: number): Promise<void> {
-    for (; !this.lifetime.aborted; failures++) {
-      await backOff(failures, this.lifetime);
+    for (; !this.closed.aborted; failures++) {
+      await backOff(failures, this.closed);
       try {
         // No earlier write applies after this read. After a refusal, the server also requires it.
-        const record = await this.owner.read("get", { key: this.key });
+        const record = await this.owner.calls.run("get", { key: this.key });
         const applied = await this.findApplied(record);
         const isExact = applied && !this.failures.some(({ error }) => hasLostBase(error));
         return this.resume(isExact ? await this.lastConfirmed(record) : record, applied);
@@ -231,13 +216,13 @@ export class SharedText {
   /** The tags of this agent's unconfirmed edits up to that record, unless the history lacks them. */
   private async findApplied(record: JsonObject): Promise<Set<unknown> | undefined> {
     const tags = new Set();
-    const { key } = this;
+    const [{ key }, { calls }] = [this, this.owner];
     const since = this.failures.find(({ error }) => error instanceof Timeout)?.since;
     if (since === undefined || Number(record.version ?? 0) <= since) return tags;
     try {
-      const log = await this.owner.read("log", { key, since, by: ownerOf(this.author!.agent) });
+      const log = await calls.run("log", { key, since, by: ownerOf(this.author!.agent) });
       for (const { revision } of log.operations as JsonObject[]) {
-        const { metadata } = await this.owner.read("get", { key, at: revision! });
+        const { metadata } = await calls.run("get", { key, at: revision! });
         const { edit } = Object(metadata);
         if (!this.failures.some(({ tag }) => tag === edit)) continue;
         tags.add(edit);
@@ -252,10 +237,10 @@ export class SharedText {
 
   /** The oldest version with all own edits, if it is kept. The server accounts for later ones. */
   private async lastConfirmed(current: JsonObject): Promise<JsonObject> {
-    const { epoch } = this.base;
+    const [{ epoch }, at] = [this.base, this.confirmed];
     if (parseCursor(String(current.cursor)).epoch !== epoch) return current;
-    const old = await this.owner.read("get", { key: this.key, at: this.confirmed }).catch(ignore);
-    return old ? { ...old, cursor: `${epoch}@${this.confirmed}` } : current;
+    const old = await this.owner.calls.run("get", { key: this.key, at }).catch(ignore);
+    return old ? { ...old, cursor: `${epoch}@${at}` } : current;
   }
 
   private resume(record: JsonObject, applied: Set<unknown> | undefined): void {
@@ -270,13 +255,13 @@ export class SharedText {
     const isEdited = this.confirmed > this.base.revision || !applied;
     if (!isEdited && !failures.some(({ error }) => hasLostBase(error))) return;
     if (!this.draft.canRebase(textOf(record)))
-      this.report(new Conflict(`edits of '${this.key}' may be misplaced among others' changes`));
+      this.owner.warn(new Conflict(`edits of '${this.key}' may be misplaced by a rejoin`));
     this.update(() => this.rebase(record, String(record.cursor)));
     if (unknown[0]) this.refuse(unknown[0].error);
   }
 
   private takeCopy(): void {
-    if (!this.isOpen || this.lifetime.aborted || this.sending || this.isRereading) return;
+    if (!this.isOpen || this.closed.aborted || this.sending || this.isRereading) return;
     const { cursor } = this.copy;
     const { epoch, revision } = parseCursor(cursor);
     if (epoch !== this.base.epoch) void this.followNewEpoch();
@@ -288,18 +273,22 @@ export class SharedText {
   private async followNewEpoch(): Promise<void> {
     this.isRereading = true;
     await this.reread();
-    await pause(REREAD_INTERVAL, this.lifetime);
+    await pause(REREAD_INTERVAL, this.closed);
     this.isRereading = false;
     this.takeCopy();
   }
 
   private async reread(): Promise<void> {
     const { confirmed } = this;
-    const record = await this.owner.read("get", { key: this.key }).catch(ignore);
-    const hasAllSent =
-      confirmed === this.confirmed && this.replies.size + this.failures.length === 0;
-    if (record && hasAllSent && this.draft.canRebase(textOf(record)))
+    const record = await this.owner.calls.run("get", { key: this.key }).catch(ignore);
+    const isStale = confirmed !== this.confirmed || this.replies.size + this.failures.length > 0;
+    if (record && !isStale && this.draft.canRebase(textOf(record)))
       this.update(() => this.rebase(record, String(record.cursor)));
+  }
+
+  private readCursor(): Promise<JsonObject> {
+    const args = { glob: this.key, limit: 1, keys_only: true };
+    return this.owner.calls.run("list", args, { internal: true });
   }
 
   private rebase(record: JsonObject | undefined, cursor: string): void {
@@ -318,7 +307,7 @@ export class SharedText {
     const edits = editsBetween(before, value);
     const move = (index: number) => moveIndex(index, edits);
     const notify = async () => this.options.onChange?.({ value, move });
-    notify().catch(this.owner.report);
+    notify().catch(this.owner.connection.report);
   }
 
   private undo(steps: Step[], error: unknown): void {
@@ -328,11 +317,6 @@ export class SharedText {
 
   private refuse(error: unknown): void {
     this.refusal ??= error;
-    this.report(error);
-  }
-
-  private report(error: unknown): void {
-    const notify = async () => (this.options.onError ?? this.owner.report)(error);
-    notify().catch(ignore);
+    this.owner.warn(error as Error);
   }
 }

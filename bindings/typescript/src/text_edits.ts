@@ -21,10 +21,11 @@ export function commonSuffix(a: string, b: string): number {
   return splitsPair(a, a.length - length) ? length - 1 : length;
 }
 
-/** The one edit that covers all differences. */
-export function editBetween(before: string, after: string): TextEdit {
+/** The one edit that covers all differences. Among equal letters, its text ends at `caret`. */
+export function editBetween(before: string, after: string, caret = after.length): TextEdit {
+  const end = Math.min(before.length, after.length) - commonSuffix(before, after.slice(caret));
   let index = 0;
-  while (index < before.length && before[index] === after[index]) index++;
+  while (index < end && before[index] === after[index]) index++;
   if (splitsPair(before, index)) index--;
   const suffix = commonSuffix(before.slice(index), after.slice(index));
   const text = after.slice(index, after.length - suffix);
