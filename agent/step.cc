@@ -16,6 +16,7 @@ void Step::begin(const Now& now, Actions& actions) {
 }
 
 void Step::end(Instant wake_at) {
+  if (!options_.stored) tables_.erase_tables();
   if (tables_.store(rows(), {})) require_sync();
   if (!options_.stored) actions_->persist = {};
   if (!saved_.empty())

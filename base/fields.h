@@ -10,6 +10,8 @@
 //
 // Bounds apply only to reading. A layout must not change its value unless reads() is true.
 
+#include <algorithm>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
@@ -34,16 +36,20 @@ class Fields {
   explicit Fields(ByteReader& in) : in_(&in) {}
 
   [[nodiscard]] bool reads() const { return in_ != nullptr; }
-  // Whether an optional part follows. A writer says so itself.
+  // Whether an optional part follows. When writing, returns `written`.
   [[nodiscard]] bool has_more(bool written = true) const {
     return reads() ? !in_->at_end() : written;
   }
 
   // For integers that are not negative, and for enumerations.
   template <typename T>
-  void number(T& value, std::type_identity_t<T> max = std::numeric_limits<T>::max()) {
+  void number(T& value, std::type_identity_t<T> max) {
     if (!reads()) return out_->number(static_cast<std::uint64_t>(value));
     value = static_cast<T>(in_->number(static_cast<std::uint64_t>(max)));
+  }
+  template <std::integral T>
+  void number(T& value) {
+    number(value, std::numeric_limits<T>::max());
   }
   template <typename Tag>
   void number(StrongInt<Tag>& id, std::uint64_t max = limits::kNumberMax) {
@@ -97,8 +103,10 @@ class Fields {
   }
   // A count, and then the elements.
   template <typename T, typename Each>
-  void list(std::vector<T>& elements, const Each& each) {
-    reads() ? elements.resize(in_->count(1)) : out_->number(elements.size());
+  void list(std::vector<T>& elements, std::size_t max, const Each& each) {
+    std::size_t count = elements.size();
+    number(count, reads() ? std::min(max, in_->remaining()) : max);
+    if (reads()) elements.resize(count);
     for (T& element : elements) each(element);
   }
   // Elements up to the end, without a count.
@@ -122,7 +130,8 @@ template <typename T>
   return out.take();
 }
 
-// A later release may append fields, so bytes that are left over are no error.
+// Bytes that are left over are no error, so a later release can append fields to a layout whose
+// last field is always written and has a known length.
 template <typename T>
 [[nodiscard]] Result<T> decode_fields(std::string_view bytes, const auto&... context) {
   ByteReader in("stored row", bytes);

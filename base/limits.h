@@ -43,6 +43,9 @@ inline constexpr std::size_t kSubmitBytes = std::size_t{512} << 10;  // soft: on
 // Swarms, members, rounds. Beyond: `overloaded`.
 inline constexpr std::size_t kSwarms = 64;
 inline constexpr std::size_t kSessions = 120'000;  // 100,000 members, and clients beside them
+inline constexpr std::size_t kMailboxes = 2 * kSessions;  // and known members, per swarm
+// Entities whose privacy settings failed, per call and in a swarm's memory.
+inline constexpr std::size_t kBlockedEntities = 100'000;
 inline constexpr std::size_t kRoundKeys = 1024;
 inline constexpr std::size_t kOpenRounds = 64;
 inline constexpr std::size_t kOffersPerAgent = 100'000;

@@ -74,7 +74,7 @@ inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
 // ListQuery::reverse, escaped and keys_only.
 inline constexpr std::uint64_t kFeatureListOptions = std::uint64_t{1} << 62;
 
-// Those of 0.3.0. Clients need a coordinator that has them all.
+// The features of 0.3.0. Clients need a coordinator that has them all.
 inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
@@ -89,12 +89,11 @@ inline constexpr std::uint64_t kFeaturesOf04 =
 inline constexpr std::uint64_t kFeatures = kFeaturesOf04 | kFeatureManySchedules;
 
 // Test a feature's bit for what that bit stands for, and the release for any other behaviour.
-enum class Release : std::uint8_t { kOlder, k03, k04, k05 };
+enum class Release : std::uint8_t { kOlder, k03, k04 };
 
-// The latest release whose features the peer has.
+// The latest of these releases whose features the peer has.
 [[nodiscard]] constexpr Release release_of(std::uint64_t features) {
   const auto has = [features](std::uint64_t all) { return (features & all) == all; };
-  if (has(kFeatures)) return Release::k05;
   if (has(kFeaturesOf04)) return Release::k04;
   return has(kRequiredFeatures) ? Release::k03 : Release::kOlder;
 }

@@ -16,7 +16,7 @@ namespace waggle {
 
 struct ObjectLayout;
 
-// What a write to a keyspace is to a full swarm, which stops taking new work and keeps finishing
+// How a full swarm classifies writes to a keyspace. It stops taking new work, and keeps finishing
 // what it has.
 struct WorkRole {
   // True for a write that ends or steers work, and is admitted whoever makes it.
@@ -43,8 +43,8 @@ struct Keyspace {
   bool holds_documents = true;  // the coordinator interprets its values
   const ObjectLayout* layout = nullptr;  // null if each key is an object
   WorkRole work = {};
-  std::size_t detaches_above =
-      0;  // its service detaches the parts of larger values; 0: a policy does
+  // Its service detaches the parts of larger values. With 0, a policy decides.
+  std::size_t detaches_above = 0;
 };
 
 [[nodiscard]] const Keyspace* find_keyspace(std::string_view key);

@@ -118,12 +118,12 @@ struct SwarmRow {
   Hlc floor_hlc = {};     // of the latest deletion at or below the floor
   Revision cleared = {};  // the last clear
   Hlc cleared_hlc = {};
-  // The row was written by a release that does not maintain all auxiliary tables.
+  // The row was written by a release that does not maintain all side tables.
   bool aux_outdated = false;
   std::uint64_t history_depths = 0;  // a hash of the settings for how many versions keys keep
   // Versions before this one may be missing from a key's history although it is not full.
   Revision history_cut = {};
-  std::optional<OwnEpoch> own_epoch = {};  // unset: those of the store; see protocol/swarm_epoch.h
+  std::optional<OwnEpoch> own_epoch = {};  // unset: the store's; see protocol/swarm_epoch.h
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

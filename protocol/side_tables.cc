@@ -15,21 +15,12 @@ void SideTables::load(AuxRow row) {
   stored_[{row.table, std::move(row.key)}] = std::move(row.value);
 }
 
-std::vector<std::pair<std::string, std::string>> SideTables::take_loaded(AuxTable table) {
-  std::vector<std::pair<std::string, std::string>> rows;
-  for (auto row = stored_.lower_bound({table, {}});
-       row != stored_.end() && row->first.first == table; ++row)
-    if (!row->second.empty()) rows.emplace_back(row->first.second, std::exchange(row->second, {}));
-  return rows;
-}
-
 void SideTables::restore_bytes(AuxTable table,
                                const std::function<bool(const std::string&, std::string)>& take) {
-  for (auto& [key, bytes] : take_loaded(table)) {
-    if (take(key, std::move(bytes))) continue;
-    count_(side_table(table).unreadable);
-    erase(table, key);
-  }
+  for (auto row = stored_.lower_bound({table, {}});
+       row != stored_.end() && row->first.first == table; ++row)
+    if (!row->second.empty() && !take(row->first.second, std::exchange(row->second, {})))
+      count_(side_table(table).unreadable);
 }
 
 void SideTables::put(AuxTable table, std::string key, std::string value) {

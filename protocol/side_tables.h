@@ -1,12 +1,14 @@
 #pragma once
 
 // Stored state of a coordinator or an agent that, unlike a record, has no revision or history and
-// is not sent to replicas. Each table is a row of kSideTables, and no other code tests which table
-// it has. One component owns a table: it has the layout() of the values, and evicts at the bound.
+// is not sent to replicas. Each table is a row of kSideTables, and other code tests its traits,
+// never its id. One component owns a table: it has the layout() of the values, and evicts at the
+// bound.
 //
 // These hold for every table:
 // - Snapshots, takeovers and moves include it. Deleting the swarm erases it.
-// - A row that cannot be read at the start is counted, and the start goes on.
+// - A row that cannot be read at the start is counted and kept, since a later release may have
+//   written it.
 // - A downgrade to 0.3.0 drops it.
 
 #include <algorithm>
@@ -28,7 +30,7 @@ struct SideTable {
   // When a change is stored. On a full disk, it uses the reserve for deletions. Once that is used
   // up too, only kSynced changes go on.
   enum class Write : std::uint8_t {
-    kUnsynced,  // with its group, which it does not make wait for the disk
+    kUnsynced,  // with its group, without forcing a sync
     kSynced,    // with its group
     kDeferred,  // with the next synced group, so a crash loses it only if nothing came after it
   };
@@ -37,7 +39,7 @@ struct SideTable {
     kErasedByClear = 2,
     kPrunedByClear = 4,  // its owner erases the rows that are not in use
     kHoldsValues = 8,    // its owner erases a key's rows when it is purged or leaves the replica
-    kErasedAfterOlderRelease = 16,  // which has left it as it was, although the state changed
+    kErasedAfterOlderRelease = 16,  // at the start, if that has written the swarm since
     kKeptWhileReadOnly = 32,        // its changes wait in memory until the store can be written
     kBlocksDowngrade = 64,          // unless the row's key is the hash of a marker that is a key
     kRaisesFormat = 128,            // only by its keys; see store_keys::marked_format()
@@ -62,7 +64,7 @@ inline constexpr auto kSideTables = [] {
   return std::to_array<SideTable>({
       // Evicts the longest idle tenth. Connected members always fit, or a restart would shrink
       // the roster.
-      {kMembers, kSynced, kPrunedByClear | kKeptWhileReadOnly, 2 * limits::kSessions, 0,
+      {kMembers, kSynced, kPrunedByClear | kKeptWhileReadOnly, limits::kMailboxes, 0,
        "unreadable_member_rows"},
       // Evicts the oldest period, whose cursors then get the whole state.
       {kReadRules, kDeferred, 0, 256, kMiB},
@@ -79,7 +81,7 @@ inline constexpr auto kSideTables = [] {
       // Refuses further private entities and WGS84 spaces.
       {kPresenceMarkers, kDeferred, kErasedByClear | kBlocksDowngrade, 2'000'000},
       // Further entities share one row for their owner.
-      {kBlockedEntities, kDeferred, kErasedByClear | kBlocksDowngrade, 100'000},
+      {kBlockedEntities, kDeferred, kErasedByClear | kBlocksDowngrade, limits::kBlockedEntities},
       // Further spaces share one row.
       {kTrailGaps, kDeferred, 0, 4'096},
       // One for each rate of a group, until its window has passed.
@@ -123,24 +125,23 @@ class SideTables {
 
   // Keeps a stored row until its owner restores it.
   void load(AuxRow row);
-  // Calls `take(key, value)` for each loaded row, in the order of keys, and erases the row if that
-  // returns false.
-  template <typename Value>
-  void restore(AuxTable table, const auto& take, const auto&... context) {
-    for (auto& [key, bytes] : take_loaded(table)) {
-      Result<Value> value = decode_fields<Value>(bytes, context...);
-      if (!value) count_(side_table(table).unreadable);
-      if (!value || !take(key, *std::move(value))) erase(table, key);
-    }
-  }
-  // The same for an owner that decodes the bytes itself, and returns false if it cannot.
+  // Calls `take(key, value)` for each loaded row, in the order of keys. It returns false for a row
+  // that it cannot read.
   void restore_bytes(AuxTable table,
                      const std::function<bool(const std::string&, std::string)>& take);
+  // The same, with values decoded by their layout.
+  template <typename Value>
+  void restore(AuxTable table, const auto& take, const auto&... context) {
+    restore_bytes(table, [&](const std::string& key, const std::string& bytes) {
+      Result<Value> value = decode_fields<Value>(bytes, context...);
+      return value && take(key, *std::move(value));
+    });
+  }
 
   // REQUIRES: the value is not empty.
   void put(AuxTable table, std::string key, std::string value);
   void erase(AuxTable table, std::string key);
-  // For a row that only says something by being there.
+  // Adds or removes a marker row.
   void mark(AuxTable table, std::string key, bool present) {
     present ? put(table, std::move(key), "1") : erase(table, std::move(key));
   }
@@ -162,7 +163,6 @@ class SideTables {
   [[nodiscard]] Rows& pending(SideTable::Write write) {
     return pending_.at(std::to_underlying(write));
   }
-  [[nodiscard]] std::vector<std::pair<std::string, std::string>> take_loaded(AuxTable table);
   void store(SideTable::Write write, std::vector<Row>& rows);
 
   SwarmId swarm_;

@@ -553,7 +553,7 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
     const std::size_t turns = receipt.rule.find(kInTurn);
     const bool in_turn = turns != std::string::npos;
     std::optional<Policy> policy = policy_of_rule(receipt.rule.substr(in_turn ? turns : 0));
-    if (!policy || receipt.rule_version > version_of_rule(receipt)) {
+    if (!policy) {
       one = {Verified::kNotRun, fmt::format("the rule '{}' cannot be replayed", receipt.rule)};
       continue;
     }
@@ -581,7 +581,13 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
     }
     if (!made.output) {
       one = {Verified::kNotRun, made.text};
-    } else if (*made.output != receipt.output) {
+    } else if (*made.output == receipt.output) {
+      continue;
+    } else if (const int known = version_of_rule(receipt);
+               known > 0 && receipt.rule_version > known) {
+      one = {Verified::kNotRun, fmt::format("version {} of the rule '{}' needs a later release",
+                                            receipt.rule_version, receipt.rule)};
+    } else {
       one = {Verified::kDiffers, fmt::format("the rule gives {}, but the receipt records {}",
                                              to_hex(*made.output), to_hex(receipt.output))};
     }

@@ -48,8 +48,6 @@ EarlierVersionStore::EarlierVersionStore(Step& step, const Cursor& replica)
         // revision 0.
         const Result<EarlierVersion> decoded = decode_fields<EarlierVersion>(row);
         const EarlierVersion version = decoded.value_or(EarlierVersion());
-        if (!decoded && key != kCompleteMark)
-          step.count(side_table(AuxTable::kReceivedVersions).unreadable);
         if (key == kCompleteMark) {
           marked = true;
         } else if (key.empty()) {
@@ -58,7 +56,7 @@ EarlierVersionStore::EarlierVersionStore(Step& step, const Cursor& replica)
           bytes_ += saved_bytes(Key(key), version);
           saved_.emplace(Key(key), Saved{version, version.seen});
         }
-        return true;
+        return decoded || key == kCompleteMark;
       });
   // Under a release that stored none, the application may have received any version.
   if (!marked) lower_floor(floor_, {.seen = {}, .absent = true});

@@ -25,7 +25,7 @@ void layout(Fields& fields, KeptRefusal& write) {
   fields.string(outcome.key);
   fields.string(outcome.text);
   fields.string(write.settled.returned_key);
-  fields.list(write.operations, [&](auto& operation) {
+  fields.list(write.operations, limits::kGroupEntries, [&](auto& operation) {
     fields.string(operation.first);
     fields.string(operation.second);
   });

@@ -52,9 +52,11 @@ void layout(Fields& fields, std::vector<ViewHistory::Period>& periods) {
 }
 
 void ViewHistory::restore() {
-  tables_.restore<std::vector<Period>>(kViewPeriods.id, [this](const auto&, auto periods) {
-    periods_ = std::move(periods);
-    return true;
+  tables_.restore_bytes(kViewPeriods.id, [this](const auto&, const std::string& row) {
+    const Result<std::vector<Period>> periods = decode_fields<std::vector<Period>>(row);
+    // Under unknown rules nothing counts as readable, so earlier cursors get the whole state.
+    periods_ = periods.value_or(std::vector<Period>(1));
+    return periods.has_value();
   });
 }
 

@@ -165,11 +165,15 @@ void Mailboxes::restore(const Key& key, const Record& record) {
 }
 
 void Mailboxes::restore_deliveries() {
-  ledger_.tables().restore<Deliveries>(
-      AuxTable::kDeliveries, [this](const std::string& key, Deliveries row) {
-        const RecordPtr record = ledger_.find(Key(key));
-        return record && record->live() && deliveries_.emplace(Key(key), row).second;
-      });
+  ledger_.tables().restore<Deliveries>(AuxTable::kDeliveries,
+                                       [this](const std::string& key, Deliveries row) {
+                                         const RecordPtr record = ledger_.find(Key(key));
+                                         if (record && record->live())
+                                           deliveries_.emplace(Key(key), row);
+                                         else
+                                           ledger_.tables().erase(AuxTable::kDeliveries, key);
+                                         return true;
+                                       });
 }
 
 void Mailboxes::clear() {

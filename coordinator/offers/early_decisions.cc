@@ -24,13 +24,13 @@ void layout(Fields& fields, StoredDecision& row) {
   fields.number(row.decision.head);
   fields.fixed(row.decision.asked);
   fields.fixed(row.decision.decided);
-  fields.list(row.decision.keys, [&](EarlyDecisions::DecidedKey& key) {
+  fields.list(row.decision.keys, limits::kRoundKeys, [&](EarlyDecisions::DecidedKey& key) {
     fields.string(key.key);
     fields.number(key.version);
     fields.fixed(key.content);
     fields.number(key.detached);
   });
-  fields.list(row.missing, [&](AgentId& member) { fields.string(member); });
+  fields.list(row.missing, SIZE_MAX, [&](AgentId& member) { fields.string(member); });
 }
 
 }  // namespace
@@ -55,11 +55,12 @@ void EarlyDecisions::restore() {
         const auto is_valid = [](const AskedKey& asked) {
           return check_key(asked.key.value()).has_value();
         };
+        if (row.missing.empty() || !std::ranges::all_of(row.decision.keys, is_valid)) return false;
         // If the clock was set back, new offers would look older than the decision.
-        if (row.missing.empty() || !std::ranges::all_of(row.decision.keys, is_valid) ||
-            HlcClock::too_far_ahead(row.decision.decided, step_.wall_millis()))
-          return false;
-        insert(key, std::move(row.decision), row.missing);
+        if (HlcClock::too_far_ahead(row.decision.decided, step_.wall_millis()))
+          tables_.erase(AuxTable::kEarlyDecisions, key);
+        else
+          insert(key, std::move(row.decision), row.missing);
         return true;
       });
 }

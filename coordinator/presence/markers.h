@@ -4,7 +4,7 @@
 // geographic, and that an entity is private. Each is a key without content. Keys are
 // replicated to agents, so the name is a hash and the privacy settings themselves are not stored.
 // A marker in use is renewed every day or two. It is kept for at least 30 days after its last use.
-// A marker for which the state has no room overflows into an auxiliary row, until it is used
+// A marker for which the state has no room overflows into a side table, until it is used
 // while there is room. A privacy marker also has such a row for its stamp, which must not be
 // replicated.
 

@@ -1,8 +1,8 @@
 #pragma once
 
 // Remembers which trails were lost whole, at a limit or with an earlier coordinator, so that
-// replies can say that they are truncated. One auxiliary row per space summarizes the trails that a
-// restart would lose. It holds no position, and may report a gap too many, but never one too few.
+// replies can say that they are truncated. One side table row per space summarizes the trails that
+// a restart would lose. It holds no position, and may report a gap too many, but never one too few.
 
 #include <bitset>
 #include <cstdint>

@@ -23,7 +23,7 @@ void key_fields(Fields& fields, KeyReport& key) {
   fields.number(key.version);
   fields.string(key.winner);
   for (const auto count : kReportedCounts) fields.number(key.*count);
-  fields.list(key.unused_offers, [&](UnusedOffer& offer) {
+  fields.list(key.unused_offers, limits::kUnusedOffersListed, [&](UnusedOffer& offer) {
     fields.string(offer.agent);
     fields.number(offer.reason, kLastReason);
     if (fields.reads()) offer.text = kUnusedOfferText;
@@ -41,7 +41,7 @@ void layout(Fields& fields, SyncReport& report, StoredForm /*form*/) {
   fields.number(report.head);
   fields.signed_number(report.elapsed_millis);
   for (const auto& [members, more] : kReportedMembers)
-    fields.list(report.*members, [&](AgentId& member) { fields.string(member); });
+    fields.list(report.*members, SIZE_MAX, [&](AgentId& member) { fields.string(member); });
   std::size_t keys = report.keys.size();
   fields.number(keys);
   if (fields.reads()) report.keys.resize(std::min(keys, kStoredKeyReports));

@@ -241,14 +241,16 @@ void ScheduleService::restore() {
         step_.deliver(Alarm{"a stored schedule cannot run: " + schedule.error().text});
     }
   }
-  tables_.restore<StoredSchedule>(AuxTable::kSchedules,
-                                  [this](const std::string& name, StoredSchedule row) {
-                                    row.name = name;
-                                    row.swarm = ledger_.id();
-                                    if (records_.contains(name))
-                                      records_.at(name).progress = std::move(row);
-                                    return records_.contains(name);
-                                  });
+  const auto take = [this](const std::string& name, StoredSchedule row) {
+    row.name = name;
+    row.swarm = ledger_.id();
+    if (records_.contains(name))
+      records_.at(name).progress = std::move(row);
+    else
+      tables_.erase(AuxTable::kSchedules, name);
+    return true;
+  };
+  tables_.restore<StoredSchedule>(AuxTable::kSchedules, take);
   if (!records_.empty()) on_records_changed();
 }
 

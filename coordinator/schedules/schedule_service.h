@@ -7,7 +7,7 @@
 //   stored   at, by, state (active or paused), schedule?, request?
 //
 // A configured schedule has a record only once it has been paused or run by hand. The progress of
-// an added one is an auxiliary row, which moves with the swarm.
+// an added one is a side table row, which moves with the swarm.
 
 #include <optional>
 #include <string>

@@ -41,7 +41,7 @@ void layout(Fields& fields, MemberEntry& entry, const Now& now) {
   instant_field(fields, name.heard, now);
   std::vector<std::pair<AssignedName::Counter, Instant>> shares(name.shares.begin(),
                                                                 name.shares.end());
-  fields.list(shares, [&](auto& share) {
+  fields.list(shares, SIZE_MAX, [&](auto& share) {
     fields.fixed(share.first.first);
     fields.fixed(share.first.second);
     instant_field(fields, share.second, now);

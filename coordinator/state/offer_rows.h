@@ -34,12 +34,12 @@ enum class OfferRow : std::uint8_t {
 // The version of the agent's first later write that its offer does not include, or 0.
 [[nodiscard]] Revision next_write(const Record& offer);
 void set_next_write(Record& offer, Revision version);
-// As that version: the write is older than the history.
+// The next_write() of a write that is older than the history.
 inline constexpr Revision kWriteBeforeHistory{1};
 
 // Adds the offer at `place` to a record of kEvictions, which has the latest of their versions.
 [[nodiscard]] RecordPtr with_eviction(const Record* evictions, const Key& place, Revision version);
-// It keeps only short tags, so this is rarely true for another offer too.
+// Its tags are short, so false positives are possible.
 [[nodiscard]] bool lists_eviction(const Record& evictions, const Key& place);
 
 }  // namespace waggle

@@ -3,8 +3,10 @@
 namespace waggle::coord {
 
 void StoredNames::restore() {
-  tables_.restore<Note>(table_, [this](const std::string& key, Note note) {
-    return notes_.emplace(key, note).second;
+  tables_.restore_bytes(table_, [this](const std::string& key, const std::string& row) {
+    const Result<Note> note = decode_fields<Note>(row);
+    notes_.emplace(key, note.value_or(Note()));  // its name may be a privacy marker
+    return note.has_value();
   });
 }
 

@@ -1,4 +1,4 @@
-// Keeps the settings and the recent starts of groups. Settings are a record. Starts are auxiliary
+// Keeps the settings and the recent starts of groups. Settings are a record. Starts are side table
 // rows, which share the sync of their grant and are not sent to replicas.
 
 #include <algorithm>

@@ -187,7 +187,7 @@ void ValueService::restore() {
         const Result<UploadName> name = decode_fields<UploadName>(key);
         if (!name) return false;
         // The row of its check comes second. An upload that an older release has begun has none.
-        const bool is_check = key != encode_fields(*name);
+        const bool is_check = key == encode_fields(*name) + kCheckRowSuffix;
         if (!is_check) {
           const UploadRow row = decode_fields<UploadRow>(bytes).value_or(UploadRow());
           const std::optional<Stub> received = decode_stub(row.received);
@@ -196,7 +196,10 @@ void ValueService::restore() {
           uploads_.emplace(*name, Upload{*received, row.reserved_until, ContentCheck()});
         }
         const auto found = uploads_.find(*name);
-        if (found == uploads_.end()) return false;
+        if (found == uploads_.end()) {
+          ledger_.tables().erase(AuxTable::kUploads, key);  // an older release has ended it
+          return true;
+        }
         Upload& upload = found->second;
         upload.check =
             ContentCheck::load(upload.received.content, upload.received.size, is_check ? bytes : "")

@@ -6,7 +6,6 @@
 #include <cstdint>
 
 #include "base/limits.h"
-#include "protocol/side_tables.h"
 
 namespace waggle::limits {
 
@@ -16,7 +15,6 @@ inline constexpr std::size_t kMailboxMessages = 250'000;
 inline constexpr std::size_t kMailboxBytes = std::size_t{64} << 20;
 inline constexpr std::size_t kBroadcastBytes = std::size_t{32} << 20;  // all copies together
 inline constexpr std::size_t kBroadcastRecipients = 60'000;
-inline constexpr std::size_t kMailboxes = side_table(AuxTable::kMembers).entries;  // per swarm
 inline constexpr std::size_t kMessagesPerCall = 1'000;  // received or acknowledged
 inline constexpr std::size_t kProfileStatusBytes = 1'024;
 

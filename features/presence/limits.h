@@ -5,7 +5,6 @@
 #include <cstddef>
 
 #include "base/limits.h"
-#include "protocol/side_tables.h"
 
 namespace waggle::limits {
 
@@ -21,8 +20,6 @@ inline constexpr std::size_t kWatchesPerAgent = 256;
 inline constexpr std::size_t kContextRules = 16;  // per entity
 inline constexpr std::size_t kTimeWindows = 32;   // per timetable or rule
 inline constexpr std::size_t kRelays = 8;         // the greatest max_propagation
-// Entities whose privacy settings failed, per call and in a swarm's memory.
-inline constexpr std::size_t kBlockedEntities = side_table(AuxTable::kBlockedEntities).entries;
 // Beyond these, the oldest positions of trails are dropped.
 inline constexpr std::size_t kTrailPoints = 1'024;         // per entity
 inline constexpr std::size_t kSwarmTrailPoints = 500'000;  // without the current positions

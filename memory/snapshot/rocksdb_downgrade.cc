@@ -141,7 +141,7 @@ Result<Record> SnapshotDowngrade::whole_record(const RecordRow& row) const {
 // Stored outcomes and receipts never hold stubs.
 Status SnapshotDowngrade::add(SnapshotWriter& writer, std::string_view family, std::string_view key,
                               std::string_view value) const {
-  // 0.3.0 would keep auxiliary rows without updating them, which would mislead the next upgrade.
+  // 0.3.0 would keep side tables without updating them, which would mislead the next upgrade.
   if (family == "meta" && key.starts_with(store_keys::kAuxPrefix)) return {};
   if (family == "meta" && key.starts_with(store_keys::kSwarmPrefix)) {
     Result<SwarmRow> row = stored_rows::swarm(key, value);

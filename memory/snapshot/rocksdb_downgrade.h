@@ -1,7 +1,7 @@
 #pragma once
 
-// Converts the rows of a snapshot for release 0.3.0, which has no detached values and no auxiliary
-// rows. It holds one value in memory at a time.
+// Converts the rows of a snapshot for release 0.3.0, which has no detached values and no side
+// tables. It holds one value in memory at a time.
 
 #include <cstdint>
 #include <map>

@@ -106,6 +106,7 @@ Json receipt_json(const ReceiptRow& row) {
   Json out;
   out.set("key", receipt.key.value()).set("number", row.index).set("at", row.at.value());
   out.set("version", receipt.version.value()).set("rule", receipt.rule);
+  if (receipt.rule_version != 0) out.set("rule_version", std::uint64_t{receipt.rule_version});
   if (receipt.round) out.set("round", to_hex(receipt.round.value()));
   out.set("decided_at", wall_text(receipt.wall_millis));
   if (receipt.electorate != 0) out.set("electorate", receipt.electorate);

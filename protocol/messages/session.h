@@ -31,7 +31,7 @@ struct Hello {
   std::string user = {};
   std::string device = {};
   AgentId acts_for = {};    // a client's agent, if its name is too long to be part of `agent`
-  Resumption resumes = {};  // needs kFeatureOfferFates
+  Resumption resumes = {};  // needs 0.4.0 or later
 };
 struct Welcome {
   static constexpr MessageKind kKind{1, "welcome"};

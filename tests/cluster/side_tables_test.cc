@@ -187,10 +187,19 @@ BOOST_AUTO_TEST_CASE(a_restart_keeps_every_row) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(an_unreadable_row_is_counted_and_does_not_stop_the_start) {
+BOOST_AUTO_TEST_CASE(an_unreadable_row_is_counted_and_kept) {
   for_each_table([](const SideTable& table, AuxRow row) {
-    row.key = row.value = "\xff";
-    BOOST_TEST(start_with(table, row).second == (table.has(SideTable::kRaisesFormat) ? 0U : 1U));
+    const auto check = [&](std::uint64_t counted) {
+      const auto [stored, unreadable] = start_with(table, row);
+      BOOST_TEST(stored.exists() == (table.id != AuxTable::kSpentOffers));  // an empty log ends
+      BOOST_TEST(unreadable == counted);
+    };
+    // Any bytes are a valid marker or cached value.
+    const bool has_layout = !table.has(SideTable::kRaisesFormat);
+    row.value = "\xff";
+    check(has_layout && table.id != AuxTable::kCachedValues ? 1 : 0);
+    row.key = "\xff";
+    check(has_layout ? 1 : 0);
   });
 }
 

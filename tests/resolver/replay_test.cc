@@ -158,7 +158,14 @@ BOOST_AUTO_TEST_CASE(a_receipt_with_a_rule_version_is_replayed_by_that_version_a
   BOOST_TEST(result(made) == "holds");
   BOOST_TEST((hash_of(made) == hash));  // or released versions would see a broken link
   ++made.rule_version;
-  BOOST_TEST(result(made).starts_with("not_run"));
+  BOOST_TEST(result(made) == "holds");
+  made.output = {};
+  BOOST_TEST(result(made) == "not_run: version 2 of the rule 'merge' needs a later release");
+
+  // The version is not hashed, so it must not excuse a rule that has no versions.
+  Receipt wrong = receipt("lww", {stands(5, 1, kLeft), wants("a", 3, 2, kRight)}, kLeft);
+  wrong.rule_version = 1;
+  BOOST_TEST(result(wrong).starts_with("differs"));
 }
 
 BOOST_AUTO_TEST_CASE(where_merge_handed_over_it_hands_over_again) {

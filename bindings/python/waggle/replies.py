@@ -2440,6 +2440,7 @@ class Receipt(TypedDict):
     at: int
     version: int
     rule: str
+    rule_version: NotRequired[int]
     round: NotRequired[str]
     decided_at: str
     electorate: NotRequired[int]
@@ -3157,6 +3158,7 @@ class ReceiptReply(Reply):
     at: int
     version: int
     rule: str
+    rule_version: int
     round: str
     decided_at: str
     electorate: int
@@ -3171,7 +3173,9 @@ class ReceiptReply(Reply):
     ]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["number", "at", "version", "electorate"]) -> int: ...
+    def __getitem__(self, name: Literal[
+        "number", "at", "version", "rule_version", "electorate"
+    ]) -> int: ...
 
     @overload
     def __getitem__(self, name: Literal["inputs"]) -> list[ReceiptInput]: ...

@@ -407,6 +407,7 @@ Receipt: The record of how a conflict was resolved
   at integer: Revision of the decision
   version integer: The key's resulting version
   rule string: The rule that decided
+  rule_version? integer: Its version, if its results have ever changed
   round? string: The round that decided
   decided_at string: Timestamp of the decision
   electorate? integer: Total weight of the voters

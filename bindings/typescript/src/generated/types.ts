@@ -3973,6 +3973,8 @@ export type Receipt = {
   version: number;
   /** The rule that decided */
   rule: string;
+  /** Its version, if its results have ever changed */
+  rule_version?: number;
   /** The round that decided */
   round?: string;
   /** Timestamp of the decision */
