@@ -371,8 +371,9 @@ void SessionLink::leave_channel() {
   send(make_message(RelayRequest{session_, RelayMode::kAll}));
 }
 
-void SessionLink::handle(const NoSession& gone) {
-  if (!gone.text.empty()) return rejoin(Code::kUnavailable, gone.text);
+void SessionLink::handle(const NoSession& /*gone*/) {
+  if (last_error_ == kRelayLostLink)
+    return rejoin(Code::kUnavailable, std::exchange(last_error_, {}));
   rejoin(Code::kUnavailable,
          disconnected_ ? "the connection to the coordinator was lost"
                        : "the coordinator no longer has this session: the connection was "

@@ -143,11 +143,10 @@ Attached read(wire::Attached::Reader from) {
 
 void write(wire::NoSession::Builder to, const NoSession& from) {
   to.setSession(from.session.value());
-  if (!from.text.empty()) write_text(to, from.text);
 }
 
 NoSession read(wire::NoSession::Reader from) {
-  return {SessionId(from.getSession()), read_text(from.getText(), "text")};
+  return {SessionId(from.getSession())};
 }
 
 void write(wire::Fenced::Builder to, const Fenced& from) {

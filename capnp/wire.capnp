@@ -326,7 +326,6 @@ struct Attached {
 
 struct NoSession {
   session @0 :UInt64;
-  text @1 :Text;
 }
 
 struct Fenced {

@@ -87,9 +87,10 @@ struct Attached {
 // A frame came from a peer without that session: say hello again.
 struct NoSession {
   static constexpr MessageKind kKind{4, "no_session"};
-  SessionId session;   // the one that the frame named
-  std::string text{};  // why, if the sender knows
+  SessionId session;  // the one that the frame named
 };
+// The text of the ErrorReply that precedes NoSession in that case.
+inline constexpr const char* kRelayLostLink = "the relay has lost its link to the coordinator";
 // The session was ended: the id was taken over by a later session.
 struct Fenced {
   static constexpr MessageKind kKind{5, "fenced"};

@@ -34,7 +34,7 @@ inline constexpr int kFields<Refused> = 6;
 template <>
 inline constexpr int kFields<Attached> = 4;
 template <>
-inline constexpr int kFields<NoSession> = 2;
+inline constexpr int kFields<NoSession> = 1;
 template <>
 inline constexpr int kFields<Fenced> = 2;
 template <>

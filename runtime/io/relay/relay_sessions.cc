@@ -175,8 +175,10 @@ void RelaySessions::on_route_closed(const PeerId& peer) {
   agents_.send(DropPeer{peer});
   // To a command, NoSession means that its last request was not applied. That is unknown here, so
   // a command gets NoSession only in reply to a retry.
-  if (client.role != Role::kClient && client.session)
-    reply(peer, NoSession{client.session, "the relay has lost its link to the coordinator"});
+  if (client.role != Role::kClient && client.session) {
+    reply(peer, ErrorReply{client.session, {}, Code::kUnavailable, kRelayLostLink});
+    reply(peer, NoSession{client.session});
+  }
   if (client.joining) defer(peer, client.destination.swarm, false);
   forget(peer);
 }
