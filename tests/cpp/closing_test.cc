@@ -80,11 +80,10 @@ BOOST_FIXTURE_TEST_CASE(an_expired_subscription_without_a_callback_is_a_warning,
 
 BOOST_FIXTURE_TEST_CASE(a_refused_offer_without_a_callback_is_a_warning, Swarm) {
   const auto ada = join(config, log.events());
-  take(ada->get("note"));
-  take(ada->offer("note", "outdated"));
-  committed(hive->clear_state("bees"));
-  take(hive->synchronize_state("bees", "note", kPatience));
-  BOOST_TEST(log.gets("the offer for 'note' was refused"), log.text());
+  committed(ada->commit(WriteGroup().incr("count"), kPatience));
+  take(ada->offer("count", "not a number"));
+  take(hive->synchronize_state("bees", "count", kPatience));
+  BOOST_TEST(log.gets("the offer for 'count' was refused"), log.text());
 }
 
 BOOST_FIXTURE_TEST_CASE(a_destroyed_worker_gives_back_its_prefetched_tasks, Swarm) {
