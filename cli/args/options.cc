@@ -40,8 +40,8 @@ constexpr const char* kFooter =
     "Aliases: list for ls; --as for an agent's --id; --data and --store; --since and --from;\n"
     "--can for any flag that names capabilities.\n"
     "\n"
-    "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable, 6 timed out,\n"
-    "7 denied, 8 partial, 130 and 143 interrupted.";
+    "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable or busy,\n"
+    "6 timed out, 7 denied, 8 partial, 130 and 143 interrupted.";
 
 // The layout of CLI11 2.1. Later versions drop the word "Usage", and rewrap examples and tables.
 template <typename Base>
