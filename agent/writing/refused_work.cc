@@ -120,12 +120,14 @@ RefusedWork::RefusedWork(Step& step, const Outbox& outbox) : step_(step), outbox
   step.add_filter(*this);
   step.tables().restore_bytes(AuxTable::kRefusedWork,
                               [this](const std::string& key, const std::string& row) {
-                                Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
-                                if (key == kLastNumberRow)
+                                if (key == kLastNumberRow) {
                                   last_number_ = parse_number<std::uint64_t>(row).value_or(0);
-                                else if (write)
-                                  kept_.add(*std::move(write));
-                                return key == kLastNumberRow || write.has_value();
+                                  return true;
+                                }
+                                Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
+                                if (!write) return false;
+                                kept_.add(*std::move(write));
+                                return true;
                               });
   std::ranges::sort(kept_.writes, {}, &KeptRefusal::number);
 }

@@ -330,7 +330,7 @@ class Holds:
         held = HeldThread(self._connection, self._scope(key), config)
         # The context also reaches the tasks that a block starts, and the reader of a generator.
         outer = self.run_of(key).held
-        if outer and (not wait or outer._frame in _callers()):
+        if outer and (not wait or outer._frame in list(_callers())):
             raise Conflict(f"this block is inside another that already holds '{key}'")
         held._frame, held._outer = next(_callers(), None), outer
         held._start(ttl, wait)
