@@ -45,7 +45,8 @@ struct CompactColumns {
 bool fits_compact(const Change& change) {
   if (!change.record || change.delta) return false;
   const Record& record = *change.record;
-  if (!is_bare(record) || record.commit_wall_millis < 0 || record.writer.agent.empty())
+  if (!is_bare(record, {.merge_state = true}) || record.commit_wall_millis < 0 ||
+      record.writer.agent.empty())
     return false;
   if (!record.value) return record.content == Hash128{};
   // Only the long form carries stubs, and the fallback for older readers.
@@ -77,13 +78,14 @@ void read_compact_value(ByteReader& in, Record& record) {
 
 }  // namespace
 
-bool is_bare(const Record& record, bool any_metadata) {
+bool is_bare(const Record& record, IgnoredParts ignored) {
   // Stops compiling when Record gains a field, which the short encodings would otherwise lose.
   const auto& [value, version, time, hlc, writer, metadata, content, receipt, receipts, ephemeral,
                as_put, choice, signature, merge_state, prepared, others_until] = record;
   const auto words = std::bit_cast<std::array<std::uint64_t, 4>>(receipt);  // avoids a memcmp call
-  return (any_metadata || metadata.empty()) && (words[0] | words[1] | words[2] | words[3]) == 0 &&
-         receipts == 0 && !ephemeral && !choice && !signature && !merge_state;
+  return (ignored.metadata || metadata.empty()) &&
+         (words[0] | words[1] | words[2] | words[3]) == 0 && receipts == 0 && !ephemeral &&
+         !choice && !signature && (ignored.merge_state || !merge_state);
 }
 
 std::optional<std::string> encode_compact(const std::vector<Change>& changes) {

@@ -18,10 +18,15 @@
 
 namespace waggle {
 
+struct IgnoredParts {
+  bool metadata = false;
+  bool merge_state = false;
+};
 // True if the record has nothing besides its value, content hash, version, times and writer.
-[[nodiscard]] bool is_bare(const Record& record, bool any_metadata = false);
+[[nodiscard]] bool is_bare(const Record& record, IgnoredParts ignored = {});
 
-// Returns nothing unless every change has a bare record.
+// Returns nothing unless every change has a bare record, apart from its merge state, which no
+// message carries.
 [[nodiscard]] std::optional<std::string> encode_compact(const std::vector<Change>& changes);
 // Fails with kRejected.
 [[nodiscard]] Result<std::vector<Change>> decode_compact(std::string_view bytes);

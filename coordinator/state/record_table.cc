@@ -23,9 +23,10 @@ const Metadata& detach_only() {
 
 const Register* packable_value(const Record& record) {
   const auto* value = register_in(&record);
+  const bool only_detach = !record.metadata.empty() && record.metadata == detach_only();
   const bool fits = value != nullptr && value->bytes.size() <= kPackedValueBytes &&
                     record.writer.seq.value() <= UINT32_MAX &&
-                    is_bare(record, !record.metadata.empty() && record.metadata == detach_only());
+                    is_bare(record, {.metadata = only_detach});
   return fits ? value : nullptr;
 }
 
