@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "base/size_text.h"
 #include "memory/replicated/log_record.h"
-#include "runtime/alarms.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
@@ -96,7 +96,7 @@ std::pair<Obstacle, std::string> Readiness::find_obstacle(const ClusterView& vie
   if (const std::uint64_t needed = memory_with(view, shard); needed > memory_.budget)
     return {Obstacle::kMemory,
             fmt::format("no room for the shard: this node would use {} of its budget of {}; {}",
-                        mebibytes(needed), mebibytes(memory_.budget), kRoomRemedy)};
+                        size_text(needed), size_text(memory_.budget), kRoomRemedy)};
   if (log_format < kLogFormat && needs_older_owner(view, shard, self_))
     return {Obstacle::kFormat,
             "no standby could follow this node's newer store format; upgrade another node"};

@@ -114,15 +114,6 @@ std::string duration_text(std::int64_t millis) {
   return fmt::format("{} d {} h", seconds / 86'400, seconds % 86'400 / 3'600);
 }
 
-std::string size_text(std::uint64_t bytes) {
-  static constexpr std::array<std::string_view, 4> kUnits = {"KiB", "MiB", "GiB", "TiB"};
-  if (bytes < 1024) return fmt::format("{} B", bytes);
-  double value = static_cast<double>(bytes) / 1024;
-  std::size_t unit = 0;
-  for (; value >= 1023.95 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
-  return fmt::format("{} {}", one_decimal(value), kUnits[unit]);
-}
-
 std::string wall_text(std::int64_t wall_millis) {
   std::int64_t rest = wall_millis % 1'000;
   std::time_t seconds = wall_millis / 1'000;

@@ -19,8 +19,6 @@ namespace waggle::cli {
 
 // "12 ms", "1.5 s", "2 m 5 s", "3 h 20 m"
 [[nodiscard]] std::string duration_text(std::int64_t millis);
-// "812 B", "2.1 KiB", "256 MiB"
-[[nodiscard]] std::string size_text(std::uint64_t bytes);
 // "2025-03-01T12:00:00.250Z"
 [[nodiscard]] std::string wall_text(std::int64_t wall_millis);
 

@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "base/element.h"
 #include "base/overload.h"
+#include "base/size_text.h"
 #include "base/text.h"
 #include "crdt/stub.h"
 #include "ops/durations.h"

@@ -2,13 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "base/size_text.h"
 #include "coordinator/coordinator.h"
 
 namespace waggle {
-
-std::string mebibytes(std::uint64_t bytes) {
-  return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20));
-}
 
 void Alarms::raise(const std::string& text) const {
   if (on_alarm_) on_alarm_(text);
@@ -21,7 +18,7 @@ void Alarms::clear(const std::string& text) const {
 // Writes slow down before the budget is reached, so the alarm comes a little early.
 void Alarms::watch_memory(const MemoryUse& memory) {
   const std::string measured = fmt::format("the process uses {} of its memory budget of {}",
-                                           mebibytes(memory.used), mebibytes(memory.budget));
+                                           size_text(memory.used), size_text(memory.budget));
   if (memory.used > memory.budget - memory.budget / 20 && raised_.insert("memory").second)
     raise(measured + "; writes that grow the state are deferred; " + kHowToMakeRoom +
           ", or give it more memory");
@@ -57,7 +54,7 @@ void Alarms::watch_states(const Coordinator& core, std::uint64_t most) {
     const std::uint64_t bytes = core.swarm(id)->bytes();
     const std::string measured =
         fmt::format("the state of swarm '{}' uses {}, limits.state_bytes_max is {}", id.value(),
-                    mebibytes(bytes), mebibytes(most));
+                    size_text(bytes), size_text(most));
     if (bytes > most && raised_.insert("state " + id.value()).second)
       raise(measured + "; writes that grow the state are deferred; " + kHowToMakeRoom +
             ", or raise the limit");

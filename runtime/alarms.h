@@ -19,8 +19,6 @@ namespace waggle {
 
 class Coordinator;
 
-[[nodiscard]] std::string mebibytes(std::uint64_t bytes);
-
 class Alarms {
  public:
   using Log = std::function<void(const std::string&)>;

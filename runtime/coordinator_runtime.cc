@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/size_text.h"
 #include "memory/database/origin_stamp.h"
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
@@ -292,7 +293,7 @@ Status CoordinatorRuntime::Parts::start() {
       full = fmt::format(
           "the free space at '{}' is less than the reserve of {}: writes are refused until space "
           "is freed",
-          options.data, mebibytes(options.disk_reserve_bytes));
+          options.data, size_text(options.disk_reserve_bytes));
       core.may_delete = *space >= deletion_reserve(options.disk_reserve_bytes);
     }
   }
@@ -466,14 +467,14 @@ void CoordinatorRuntime::Parts::watch_disk() {
       static_cast<void>(loop.call([this] { start_again(); }));
     return;
   }
-  const std::string measured = fmt::format("{} are free at '{}'", mebibytes(*space), options.data);
+  const std::string measured = fmt::format("{} are free at '{}'", size_text(*space), options.data);
   // Clients get this text for as long as the shortage lasts, so it holds no measurement.
   const std::string refusal = fmt::format(
       "the disk of the coordinator is nearly full: '{}' has less than the reserve of {} free; "
       "writes resume when space is freed{}",
-      options.data, mebibytes(options.disk_reserve_bytes),
+      options.data, size_text(options.disk_reserve_bytes),
       deletes ? fmt::format(": {}, and then run `waggle compact --history`", kHowToMakeRoom)
-              : ", and deletions at " + mebibytes(for_deletions));
+              : ", and deletions at " + size_text(for_deletions));
   // A full queue: told at the next look.
   if (!loop.post(*service.host, SpaceChanged{enough, enough ? std::string() : refusal, deletes}))
     return;

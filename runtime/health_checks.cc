@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/size_text.h"
 #include "coordinator/options.h"
-#include "runtime/alarms.h"
 
 namespace waggle {
 namespace {
@@ -111,7 +111,7 @@ constexpr HealthRule kHealthRules[] = {
 };
 
 std::string evidence_number(std::string_view counter, std::uint64_t value) {
-  return counter.contains("bytes") ? mebibytes(value) : std::to_string(value);
+  return counter.contains("bytes") ? size_text(value) : std::to_string(value);
 }
 
 HealthCheck check_writable(bool writable) {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/size_text.h"
 #include "base/text.h"
 #include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"

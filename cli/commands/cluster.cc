@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/size_text.h"
 #include "cli/config/config.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"

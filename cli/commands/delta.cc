@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/size_text.h"
 #include "cli/commands/feed.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"

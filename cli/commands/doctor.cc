@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/size_text.h"
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "memory/database/rocksdb_doctor.h"

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/size_text.h"
 #include "cli/commands/commands.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"

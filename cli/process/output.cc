@@ -13,6 +13,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/size_text.h"
 #include "cli/process/log.h"
 #include "ops/durations.h"
 #include "protocol/calls/link.h"

@@ -11,6 +11,7 @@
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/json/json_document.h"
+#include "base/size_text.h"
 #include "cli/config/config.h"
 #include "cli/guard/scripts.h"
 #include "cli/guard/shell_text.h"

@@ -80,7 +80,7 @@ class FullDisk(program.Case):
             done = self.expect(5, *command, "--timeout", program.BRIEF_TIMEOUT)
             self.assertEqual(done.stdout, "")
             self.assertRegex(done.stderr, r"the disk of the coordinator is nearly full: '.*' has "
-                                          r"less than the reserve of 8.0 MiB free; writes resume")
+                                          r"less than the reserve of 8 MiB free; writes resume")
         refused = self.json("state", "put", "k", "w", "--timeout", program.BRIEF_TIMEOUT, code=5)
         self.assertEqual((refused["ok"], refused["code"], refused["reason"], refused["level"]),
                          (False, "unavailable", "disk_full", "none"))
@@ -223,7 +223,7 @@ class FullDisk(program.Case):
         self.disk.fill(leave=5 << 20)
         serve = self.serve_on_disk(listen=self.endpoint)
         done = self.expect(5, "state", "put", "k", "w", "--timeout", program.BRIEF_TIMEOUT)
-        self.assertIn("less than the reserve of 8.0 MiB", done.stderr)
+        self.assertIn("less than the reserve of 8 MiB", done.stderr)
         self.check_reads_go_on("v")
         self.allow_writes()
         self.out("state", "put", "k", "w")

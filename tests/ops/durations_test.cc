@@ -2,6 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "base/size_text.h"
 #include "ops/timestamp.h"
 
 namespace waggle::cli {
@@ -65,6 +66,7 @@ BOOST_AUTO_TEST_CASE(people_read_them_back) {
   BOOST_TEST(size_text(812) == "812 B");
   BOOST_TEST(size_text(2'150) == "2.1 KiB");
   BOOST_TEST(size_text(std::uint64_t{256} << 20) == "256 MiB");
+  BOOST_TEST(size_text(std::uint64_t{74'191} << 20) == "72.5 GiB");
   BOOST_TEST(size_text((1 << 20) - 1) == "1 MiB");
   BOOST_TEST(wall_text(0) == "1970-01-01T00:00:00.000Z");
   BOOST_TEST(wall_text(1'700'000'000'123) == "2023-11-14T22:13:20.123Z");

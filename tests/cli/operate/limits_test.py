@@ -29,7 +29,8 @@ class Limits(program.Case):
     def test_a_state_at_its_limit_is_an_alarm_until_there_is_room(self):
         coordinator = self.serve(config='[limits]\nstate_bytes_max = "64KiB"\n')
         self.out("state", "put", "k", "x" * (80 << 10))
-        coordinator.wait_for_message("ALARM: the state of swarm 'default' uses 0.1 MiB")
+        coordinator.wait_for_message("ALARM: the state of swarm 'default' uses 80")
+        coordinator.wait_for_message("limits.state_bytes_max is 64 KiB")
         refused = self.json("state", "put", "m", "v", code=5)
         self.assertEqual(refused["reason"], "state_full")
         self.out("state", "rm", "k")
