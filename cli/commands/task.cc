@@ -27,6 +27,13 @@ std::string stage_cell(const Arguments& task) {
   return task.text(task.has("held_back") ? "held_back" : "stage");
 }
 
+// The record counts only the attempts that failed. A running or successful one is an attempt too.
+std::string attempts_cell(const Arguments& task) {
+  const bool one_more = task.text("stage") == "held" || task.text("state") == "done";
+  return fmt::format("{} of {}", task.natural("attempts") + (one_more ? 1 : 0),
+                     task.natural("retries") + 1);
+}
+
 std::string output_lines(std::string_view output) {
   std::string text = output.empty() ? "" : "last output:\n";
   while (!output.empty()) {
@@ -49,8 +56,7 @@ int print_tasks(const Invocation& call) {
   for (const Arguments& task : items_of(reply, "tasks")) {
     const std::string needs = fmt::format("{}", fmt::join(task.texts("needs"), ","));
     rows.push_back({task.text("id"), stage_cell(task), std::to_string(task.integer("priority")),
-                    needs.empty() ? "-" : printable(needs, 40),
-                    fmt::format("{} of {}", task.natural("attempts"), task.natural("retries") + 1),
+                    needs.empty() ? "-" : printable(needs, 40), attempts_cell(task),
                     worker_cell(task), printable(task.text("title"), 60)});
   }
   const bool all = call.arguments.flag("all");
@@ -110,9 +116,9 @@ int print_task(const Invocation&, const Arguments& reply) {
                            "traceparent", "result"})
     if (const Json* value = shown.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
-  text += fmt::format("priority {}, added by {} {}, attempts {} of {}\n", task.priority,
-                      writer_word(task.by), wall_text(task.added_wall_millis), task.attempts,
-                      task.retries + 1);
+  text +=
+      fmt::format("priority {}, added by {} {}, attempts {}\n", task.priority, writer_word(task.by),
+                  wall_text(task.added_wall_millis), attempts_cell(reply));
   if (task.deadline_millis > 0)
     text += fmt::format("deadline {} per attempt\n", duration_text(task.deadline_millis));
   if (task.not_before_wall_millis > 0)
@@ -141,9 +147,11 @@ int run_task_wait(const Invocation& call) {
   if (call.line.json) return print_json(reply->body) ? code : kExitFailure;
   const bool several = call.arguments.texts("task_id").size() > 1;
   std::string lines;
+  std::vector<std::string> without_result;
   for (const Json& item : *reply->body.find("tasks")->array()) {
     const Arguments task(item);
     const std::string id = task.text("id");
+    if (task.text("state") == "done" && !task.has("result")) without_result.push_back(id);
     if (task.has("blocked_by")) {
       say(fmt::format("task '{}' cannot start, because '{}' is dead", id, task.text("blocked_by")));
     } else if (task.text("state") != "done") {
@@ -155,6 +163,12 @@ int run_task_wait(const Invocation& call) {
       lines = task.text("result") + '\n';
     }
   }
+  if (!without_result.empty())
+    say(fmt::format(
+        "{} done without a result; `waggle task run --keep-output` stores a command's "
+        "output as the result",
+        without_result.size() == 1 ? fmt::format("task '{}' is", without_result.front())
+                                   : fmt::format("{} tasks are", without_result.size())));
   if (!reply->ok()) say(reply->message);
   return print(lines) ? code : kExitFailure;
 }
