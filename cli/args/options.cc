@@ -594,7 +594,8 @@ class Parser {
 
   [[nodiscard]] std::string contradiction() const {
     if (line_.run == keys_revoke && line_.keys.key.empty() == line_.keys.agent.empty())
-      return "waggle keys revoke: give either KEY or --id, but not both";
+      return fmt::format("waggle keys revoke: give either KEY or --id{}",
+                         line_.keys.key.empty() ? "" : ", but not both");
     if (line_.agent.observer && !line_.agent.on_proposal.empty())
       return "waggle agent run: an observer does not vote, so --on-proposal does nothing";
     if (line_.agent.observer && !line_.agent.on_state_request.empty())

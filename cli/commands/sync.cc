@@ -7,6 +7,7 @@
 #include <thread>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
@@ -33,6 +34,7 @@ int exit_of(const SyncReport& report) {
 }
 
 std::string headline(const SyncReport& report) {
+  if (report.outcome == RoundOutcome::kNoAgents) return std::string(to_text(report.outcome));
   std::string text = fmt::format("{} in {}, revision {}: {} of {} answered",
                                  to_text(report.outcome), duration_text(report.elapsed_millis),
                                  report.head.value(), report.answered.size() + report.more_answered,
@@ -43,15 +45,22 @@ std::string headline(const SyncReport& report) {
   return text;
 }
 
+std::string members_without_offer(const KeyReport& key) {
+  std::vector<std::string> parts;
+  if (key.same > 0) parts.push_back(fmt::format("{} with the stored value", key.same));
+  if (key.absent > 0) parts.push_back(fmt::format("{} without the key", key.absent));
+  if (key.behind + key.differs > 0)
+    parts.push_back(fmt::format("{} outdated or abstaining", key.behind + key.differs));
+  return parts.empty() ? "-" : fmt::format("{}", fmt::join(parts, ", "));
+}
+
 std::string key_table(const SyncReport& report) {
-  TableRows rows = {
-      {"KEY", "OUTCOME", "VERSION", "STRATEGY", "WINNER", "OFFERS", "SAME", "ABSENT", "BEHIND"}};
+  TableRows rows = {{"KEY", "OUTCOME", "VERSION", "STRATEGY", "WINNER", "OFFERS", "OTHER MEMBERS"}};
   for (const KeyReport& key : report.keys)
     rows.push_back({printable(key.key.value(), 64), std::string(to_text(key.outcome)),
                     key.version ? std::to_string(key.version.value()) : "-", key.strategy,
                     key.winner.empty() ? "-" : key.winner.value(), std::to_string(key.offers),
-                    std::to_string(key.same), std::to_string(key.absent),
-                    std::to_string(key.behind + key.differs)});
+                    members_without_offer(key)});
   return rows.size() > 1 ? table(rows) : std::string();
 }
 
@@ -70,15 +79,6 @@ std::string key_details(const SyncReport& report) {
           fmt::format("{}: {} more offers not used\n", name, key.unused - key.unused_offers.size());
   }
   return text;
-}
-
-// Why it did not go well, and what to do.
-std::string advice(const SyncReport& report, const Config& config) {
-  if (exit_code(report.code) != 0 || report.outcome != RoundOutcome::kNoAgents)
-    return round_advice(report);
-  return fmt::format(
-      "no member of swarm '{0}' is attached; `waggle agent ls --swarm {0}` lists its agents",
-      config.swarm);
 }
 
 class Synchroniser {
@@ -107,11 +107,15 @@ class Synchroniser {
     if (!report) return fail(report.error(), line_.json);
     if (line_.json) return print_json(as_json(*report)) ? exit_of(*report) : kExitFailure;
     if (exit_code(report->code) != 0) return fail({report->code, report->text}, false);
+    if (report->outcome == RoundOutcome::kNoAgents) {
+      const char* const remedy = "; start an agent with `waggle agent run`";
+      say(round_advice(*report) + (request_.area.empty() ? remedy : ""));
+      return exit_of(*report);
+    }
     if (!print(headline(*report) + '\n' + key_table(*report) + key_details(*report)))
       return kExitFailure;
     if (request_.dry_run) say("dry run: nothing was committed");
-    const bool empty_area = !request_.area.empty() && report->outcome == RoundOutcome::kNoAgents;
-    const std::string text = empty_area ? report->text : advice(*report, config_);
+    const std::string text = round_advice(*report);
     if (!text.empty()) say(text);
     // The advice does not say that an interrupted round has committed some keys.
     if (report->round && !text.contains(report->text)) say(report->text);

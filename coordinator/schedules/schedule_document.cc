@@ -22,7 +22,8 @@ constexpr std::size_t kTaskScheduleNameBytes = limits::kIdBytes - 21;
 
 Status check_rhythm(const Schedule& schedule) {
   if (schedule.cron.empty() == (schedule.every_millis == 0))
-    return failed(Code::kRejected, "`every` or `cron` is required, but not both");
+    return failed(Code::kRejected, fmt::format("`every` or `cron` is required{}",
+                                               schedule.cron.empty() ? "" : ", but not both"));
   if (!schedule.cron.empty()) return to_status(Cron::parse(schedule.cron, schedule.time_zone));
   if (schedule.time_zone != "UTC") return failed(Code::kRejected, "`time_zone` needs `cron`");
   if (schedule.every_millis >= kShortestScheduleMillis) return {};

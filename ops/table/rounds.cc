@@ -68,8 +68,10 @@ SyncCommand requested_round(const Arguments& arguments) {
 }
 
 Status build_sync(Request& request) {
-  if (request.arguments.flag("all") == request.arguments.has("keys"))
-    return wrong(R"(expected either "keys" or "all", but not both)");
+  const bool all = request.arguments.flag("all");
+  if (all == request.arguments.has("keys"))
+    return wrong(fmt::format(R"(expected either "keys" to synchronize or "all"{})",
+                             all ? ", but not both" : ""));
   if (request.arguments.natural("min_offers") > limits::kSessions)
     return wrong(fmt::format(R"("min_offers" can be at most {})", limits::kSessions));
   if (const auto area = region_from(request.arguments); !area) return std::unexpected(area.error());

@@ -65,7 +65,8 @@ Status set_schedule_state(Request& request, const char* state, const Json& sched
 Status build_schedule_add(Request& request) {
   const Arguments& arguments = request.arguments;
   if (arguments.has("keys") == arguments.has("task"))
-    return wrong(R"(expected either "keys" to synchronize or a "task" to add, but not both)");
+    return wrong(fmt::format(R"(expected either "keys" to synchronize or a "task" to add{})",
+                             arguments.has("task") ? ", but not both" : ""));
   Json::Object document;
   for (const char* name : {"keys", "cron", "time_zone", "overlap", "priority", "min_offers"})
     if (const Json* value = arguments.find(name)) document[name] = *value;

@@ -37,7 +37,7 @@ class Usage(program.Case):
         self.refused("state", "get", "k", "--jsn", says="did you mean '--json'?")
         self.refused("status", "--timeout", "5", says="'5' is not a duration")
         self.refused("status", "--timeout", "0s", says="greater than 0")
-        self.refused("sync", says="either KEY or --all")
+        self.refused("sync", says="either KEY to synchronize or --all")
         self.refused("sync", "k", "--all", says="not both")
         self.refused("sync", "k", "--count", "2", says="needs --every")
         self.refused("sync", "k", "--priority", "urgent", says="normal|high|critical")

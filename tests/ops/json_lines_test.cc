@@ -192,7 +192,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
       {R"({"op":"get","key":""})", "1..1024"},
       {R"({"op":"get","key":"k","timeout":5})", "a duration"},
       {R"({"op":"list","limit":0})", "above 0"},
-      {R"({"op":"sync"})", "either \"keys\" or \"all\""},
+      {R"({"op":"sync"})", "either \"keys\" to synchronize or \"all\""},
       {R"({"op":"sync","all":true,"priority":"urgent"})", "normal|high|critical"},
       {R"({"op":"delta","since":1})", "has no field \"since\"; it takes no arguments"},
   };

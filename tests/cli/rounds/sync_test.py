@@ -10,7 +10,8 @@ class Sync(program.Case):
         self.serve("--memory")
         self.out("state", "put", "k", "v")
         done = self.expect(5, "sync", "k")
-        self.assertIn("no member of swarm 'default' is attached", done.stderr)
+        self.assertEqual(done.stdout + done.stderr, "waggle: swarm 'default' has no live member to "
+                         "ask; start an agent with `waggle agent run`\n")
 
     def test_the_newest_offer_wins_and_the_others_are_told(self):
         self.serve("--memory")
@@ -30,7 +31,8 @@ class Sync(program.Case):
         self.assertEqual(self.json("sync", "site")["outcome"], "unchanged")
         text = self.out("sync", "site", "other")
         self.assertIn("3 of 3 members answered", text)
-        self.assertRegex(text, r"site +unchanged")
+        self.assertRegex(text, r"site +unchanged .* 0 +3 with the stored value\n")
+        self.assertRegex(text, r"other +unchanged .* 0 +3 without the key")
 
     def test_a_stopped_agent_makes_it_partial_and_is_named(self):
         self.serve("--memory", config='[[policy]]\nprefix = "q/"\nstrategy = "quorum"\n',
