@@ -150,9 +150,7 @@ Status Conversation::join(Instant deadline) {
   if (!dialled) return failed(Code::kUnavailable, "the coordinator does not answer; retry later");
   std::string why = why_silent(dialled->front());
   if (port_->connected())
-    why =
-        "it accepts connections, so the coordinator is stalled, or a relay there has lost its "
-        "link to it; see its log, or raise --timeout";
+    why = "a server there accepts connections but does not reply; see its log, or raise --timeout";
   return failed(Code::kUnavailable,
                 fmt::format("no coordinator answers at {}{}", port_->name(),
                             why.empty() ? "; start one with `waggle serve`, check --coordinator, "

@@ -45,9 +45,11 @@ std::vector<std::string> swarm_cells(const Arguments& swarm) {
 }
 
 std::vector<std::string> relay_cells(const Arguments& relay) {
-  const char* state = relay.flag("connected") ? "connected" : "lost";
+  const bool connected = relay.flag("connected");
+  const char* state = connected ? "connected" : "lost";
+  // The agents of a lost relay have moved or gone.
   return {printable(relay.text("name")), printable(relay.text("address")),
-          relay.flag("full") ? "full" : state, relay.text("agents"),
+          relay.flag("full") ? "full" : state, connected ? relay.text("agents") : "-",
           wall_text(relay.integer("since_ms"))};
 }
 

@@ -102,7 +102,7 @@ class FullDisk(program.Case):
         self.assertFalse([e for e in agent.events if e.get("state") == "lost"])  # never dropped
         serve.wait_for_message("accepting writes again: ")
         self.assertRegex(serve.messages, r"ALARM: the disk of the coordinator is nearly full: .* MiB "
-                                         r"free; writes resume.* MiB are free at ")
+                                         r"free; writes resume.*B are free at ")
         self.assertEqual(serve.messages.count("ALARM"), 1)
 
     def test_an_unfinished_upload_does_not_keep_the_disk_low(self):

@@ -106,7 +106,7 @@ class Relay(program.Case):
         serve.end()
         self.assertEqual(agent.wait_for("link", state="lost")["text"],
                          "the relay has lost its link to the coordinator")
-        self.assertIn("a relay there has lost its link",
+        self.assertIn("accepts connections but does not reply; see its log",
                       self.expect(5, "status", "--timeout", program.BRIEF_TIMEOUT).stderr)
 
     def test_a_forwarded_port_without_a_coordinator_denies_nobody(self):

@@ -1,0 +1,105 @@
+"""What the commands tell a person who has not read the manual."""
+
+import os
+import pty
+import subprocess
+
+import program
+
+
+class Hints(program.Case):
+    def attempts(self, task):
+        row = next(line for line in self.out("task", "ls", "--all").splitlines()
+                   if line.startswith(task))
+        shown = self.out("task", "show", task).split("attempts ")[1][:len("0 of 4")]
+        self.assertIn(shown, row)
+        return shown
+
+    def on_a_terminal(self, *arguments):
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        self.addCleanup(os.close, terminal)
+        subprocess.run([program.PROGRAM, *arguments, "--coordinator", self.endpoint], check=True,
+                       env=program.environment(HOME=self.directory), stdout=terminal,
+                       stderr=terminal, timeout=program.PATIENCE)
+        text = ""
+        while "up to" not in text:
+            text += os.read(screen, 4096).decode()
+        return text
+
+    def test_running_and_successful_attempts_are_counted(self):
+        self.serve("--memory")
+        self.out("task", "add", "work", "--id", "job")
+        self.assertEqual(self.attempts("job"), "0 of 4")
+        token = self.json("task", "claim", "--ttl", "10m")["token"]
+        self.assertEqual(self.attempts("job"), "1 of 4")
+        self.out("task", "fail", "job", "--token", token, "--retry-after", "1ms")
+        self.assertEqual(self.attempts("job"), "1 of 4")
+        self.out("task", "run", "--wait", "1m", "--count", 1, "--", "true")
+        self.assertEqual(self.attempts("job"), "2 of 4")
+        self.assertEqual(self.json("task", "show", "job")["attempts"], 1)
+
+    def test_a_wait_says_why_there_is_no_result(self):
+        self.serve("--memory")
+        for task, flags in ("a", []), ("b", []), ("kept", ["--keep-output"]):
+            self.out("task", "add", "work", "--id", task)
+            self.out("task", "run", *flags, "--", "echo", "hello")
+        done = self.expect(0, "task", "wait", "a")
+        self.assertEqual(done.stdout, "")
+        self.assertRegex(done.stderr, "task 'a' is done without a result; .*--keep-output")
+        self.assertIn("2 tasks are done without", self.expect(0, "task", "wait", "a", "b").stderr)
+        self.assertEqual(self.expect(0, "task", "wait", "kept").stderr, "")
+        self.assertEqual(self.expect(0, "task", "wait", "a", "--json").stderr, "")
+        self.assertIn("did you mean 'wait'?", self.expect(2, "task", "result", "a").stderr)
+
+    def test_a_delta_folds_internal_keys_only_on_a_terminal(self):
+        self.serve("--memory")
+        self.out("state", "put", "plan", "north")
+        self.out("tree", "create", "notes", "inbox")
+        self.out("task", "add", "work", "--id", "job")
+        self.out("claim", "take", "plan", "--ttl", "10m")
+        text = self.on_a_terminal("delta", "--since", "0")
+        self.assertRegex(text, "(?s)north.*~tree/notes/.*2 internal keys not shown")
+        self.assertNotRegex(text, "~task|~claim")
+        self.assertIn("~task/job", self.on_a_terminal("delta", "--since", "0", "--prefix", "~"))
+        self.assertIn("~task/job", self.out("delta", "--since", 0))
+
+    def test_not_both_is_said_only_if_both_were_given(self):
+        self.serve("--memory")
+        for command in (["sync"], ["schedule", "add", "s", "--every", "1s"],
+                        ["schedule", "add", "s", "key"]):
+            done = self.waggle(*command)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertRegex(done.stderr, " or ")
+            self.assertNotIn("both", done.stderr)
+
+    def test_an_agent_with_a_handler_and_no_input_names_the_remedy(self):
+        self.serve("--memory")
+        run = "agent", "run", "--id", "ada"
+        for handler in "--on-state-request", "--on-change", "--on-proposal":
+            self.assertIn("--no-stdin", self.expect(0, *run, handler, "true", input="").stderr)
+        self.assertNotIn("--no-stdin", self.expect(0, *run, input="").stderr)
+        done = self.expect(0, *run, "--on-change", "true", input='{"op":"leave"}\n')
+        self.assertNotIn("--no-stdin", done.stderr)
+
+    def test_a_missing_coordinator_is_explained_without_relays(self):
+        self.endpoint = f"tcp://127.0.0.1:{self.reserve_port(0)}"
+        done = self.expect(5, "status", "--timeout", program.BRIEF_TIMEOUT)
+        self.assertIn("start one with `waggle serve`", done.stderr)
+        self.assertNotIn("relay", done.stderr)
+
+    def test_a_lost_relay_has_no_agents(self):
+        self.serve("--memory", "--accept-relays", "relay")
+        coordinator = self.endpoint
+        relay = self.relay(coordinator)
+        self.attached_agent("scout")
+        self.endpoint = coordinator
+        self.until(lambda: any(one["agents"] for one in self.json("status").get("relays", [])),
+                   "the relay reports its agent")
+        relay.process.kill()
+        self.until(lambda: " lost " in self.out("status"), "the relay is lost")
+        self.assertRegex(self.out("status"), " lost +- ")
+
+
+if __name__ == "__main__":
+    program.main()
