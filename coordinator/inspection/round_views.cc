@@ -58,6 +58,7 @@ Document round_item(const FinishedRound& round) {
                 {"answered", count(round.expected - round.missing.count)},
                 {"key_count", count(round.key_count)}};
   if (!round.keys.empty()) item["first_key"] = text(round.keys.front().report.key.value());
+  item["first_asked"] = text(round.first_asked.empty() ? "*" : round.first_asked.front().value());
   return item;
 }
 

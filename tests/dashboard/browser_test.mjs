@@ -60,7 +60,7 @@ await scenario("the demo fills every view, accessibly in both themes", async (si
   const history = `${benchmarked.find((name) => name.startsWith("metrics"))}&history=true`;
   assert.deepEqual(requested, new Set([undefined, "whoami", history, ...benchmarked]));
 
-  await site.click("button", "Pause");
+  await site.click("button", "Stop refreshing");
   const views = {
     overview: "nest/site",
     agents: "guard-fay",
@@ -392,12 +392,25 @@ await scenario("a relay is listed, and links to its agents", async (site, page) 
   const status = () => JSON.parse(site.run("status", "--json", "--coordinator", site.endpoint));
   for (let tries = 0; tries < 100 && !status().relays; tries++) await page.waitForTimeout(100);
   await site.open("agents");
-  await site.sees("live", "td[data-label=State]");
+  await site.sees(/^connected$/, "td[data-label=State]");
   await site.sees(site.endpoint, "td[data-label=Relay]");
   await page.locator("td[data-label=Address]").getByRole("link").click();
   await page.getByRole("link", { name: "direct", exact: true }).waitFor({ state: "detached" });
   await site.click("link", "behind");
   await site.sees(site.endpoint, "dd");
+  relay.child.kill("SIGKILL");
+  await site.open("agents");
+  await site.sees("lost", "td[data-label=State]");
+  await site.sees("–", "td[data-label='Agents in all swarms']");
+});
+
+await scenario("a round without a decided key shows what it asked for", async (site) => {
+  await site.serve(POLICIES);
+  const ada = await site.agent("ada");
+  await ada("sync", { keys: ["nest/site"], min_offers: 2, timeout: "1s" });
+  await site.open("rounds");
+  await site.sees("no quorum", "td[data-label=Outcome]");
+  await site.sees("nest/site", "td[data-label=Keys]");
 });
 
 await scenario("a token signs in and out, and the theme is remembered", async (site, page) => {

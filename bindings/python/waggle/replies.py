@@ -2897,6 +2897,7 @@ class RoundItem(TypedDict):
     answered: int
     key_count: int
     first_key: NotRequired[str]
+    first_asked: NotRequired[str]
 
 
 class RoundListReply(Reply):
@@ -2955,13 +2956,14 @@ class RoundShowReply(Reply):
     answered: int
     key_count: int
     first_key: str
+    first_asked: str
     text: str
     scheduled: bool
     dry_run: bool
     missing: AgentSample
 
     @overload
-    def __getitem__(self, name: Literal["round", "first_key", "text"]) -> str: ...
+    def __getitem__(self, name: Literal["round", "first_key", "first_asked", "text"]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal["outcome"]) -> RoundOutcome: ...

@@ -103,14 +103,14 @@ function topBar(swarm, connection) {
       select("Swarm", names, swarm, (name) =>
         location.assign(linkTo(route().view, { swarm: name })),
       ),
-    h("button", { onclick: togglePaused }, paused ? "Resume" : "Pause"),
+    h("button", { onclick: togglePaused }, paused ? "Refresh again" : "Stop refreshing"),
   );
 }
 
 /** @param {Loading<Summary>} summary */
 function connectionState({ data, error }) {
   if (error?.transient) return "disconnected";
-  if (paused) return "paused";
+  if (paused) return "not_refreshing";
   return data || error ? "live" : "connecting";
 }
 

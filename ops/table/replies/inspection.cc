@@ -237,6 +237,7 @@ RoundItem: A recent sync round
   answered integer: Number of members that answered
   key_count integer: Number of keys
   first_key? string: The first of them
+  first_asked? string: The first key or glob that it asked for; `*` for all keys
 
 RoundListReply: Recent sync rounds
   @reply result round_list

@@ -3897,6 +3897,8 @@ export type RoundShowReply = {
   key_count: number;
   /** The first of them */
   first_key?: string;
+  /** The first key or glob that it asked for; `*` for all keys */
+  first_asked?: string;
   /** Explanation of the outcome */
   text: string;
   /** Whether a schedule started it */
@@ -5660,6 +5662,8 @@ export type RoundItem = {
   key_count: number;
   /** The first of them */
   first_key?: string;
+  /** The first key or glob that it asked for; `*` for all keys */
+  first_asked?: string;
 };
 
 /** A group of agents */

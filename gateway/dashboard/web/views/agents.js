@@ -32,8 +32,8 @@ const relayTable = (relays) =>
   table(relays, (row) => `${row.address} ${row.since_ms}`, {
     Address: (row) => relayLink(row.address),
     Name: (row) => row.name,
-    State: (row) => (row.full ? badge("full") : badge(row.connected ? "live" : "disconnected")),
-    "Agents in all swarms": (row) => number(row.agents),
+    State: (row) => (row.full ? badge("full") : badge(row.connected ? "connected" : "lost")),
+    "Agents in all swarms": (row) => (row.connected ? number(row.agents) : "–"),
     Since: (row) => timeAgo(row.since_ms),
   });
 

@@ -71,10 +71,24 @@ function findingItem({ cause, text, blocked, blocked_count, on, since_ms, ...rem
   );
 }
 
+/** @type {(label: string, lines?: string[]) => Content} */
+const notes = (label, lines = []) =>
+  lines.length > 0 &&
+  h(
+    "div.notes",
+    {},
+    h("strong", {}, label),
+    h(
+      "div",
+      {},
+      lines.map((line) => h("p", {}, line)),
+    ),
+  );
+
 /** @param {Replies["why"]} reply It has no findings. */
 function verdict({ restricted, incomplete, facts, progress = "none" }) {
   if (restricted) return "The access rules may hide causes.";
-  if (facts) return "No fault was found, but work is delayed:";
+  if (facts) return "No fault was found, but work is delayed.";
   if (incomplete) return "No cause was found.";
   return progress === "none"
     ? "No cause was found, but there is no sign of progress."
@@ -89,9 +103,11 @@ export const findings = () =>
       reply.omitted > 0 && muted(`${plural(reply.omitted, "more finding")} not shown`),
       reply.rejoining && muted("The coordinator has just started, and workers may still return."),
       reply.findings.length + reply.omitted === 0 && !reply.rejoining && muted(verdict(reply)),
-      reply.facts?.map((fact) => h("p", {}, fact)),
+      notes("Delays", reply.facts),
       reply.incomplete && h("p", {}, muted("The swarm is too large to examine in full.")),
-      reply.findings.every(({ cause }) => cause !== "standstill") &&
-        [reply.summary, ...(reply.oldest ?? [])].map((line) => line && h("p", {}, muted(line))),
+      reply.findings.every(({ cause }) => cause !== "standstill") && [
+        notes("Progress", reply.summary ? [reply.summary] : []),
+        notes("Oldest open work", reply.oldest),
+      ],
     ]),
   );

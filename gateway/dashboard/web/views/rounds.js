@@ -105,11 +105,11 @@ export function roundTable(list) {
   if (!list.length)
     return empty("No rounds yet", "A round asks every member for its state.", "waggle sync --all");
   return table(list, (row) => row.round, {
-    Keys: ({ round, first_key, key_count }) => [
+    Keys: ({ round, first_key, first_asked, key_count }) => [
       h(
         "a.item",
         { href: linkTo("rounds", { id: round }), "aria-current": round === route().params.id },
-        first_key ?? "(none)",
+        first_key ?? first_asked ?? "No keys",
       ),
       key_count > 1 && muted(` +${number(key_count - 1)}`),
     ],
