@@ -1,5 +1,5 @@
 # What is stored: each value in RocksDB is one Stored. Which key holds which kind is in
-# docs/internals/storage.md, the plain structs are in protocol/row.h. Records, mutations and
+# memory/rows/store_keys.h, the plain structs are in protocol/row.h. Records, mutations and
 # outcomes are stored in the form in which they travel.
 #
 # DO NOT CHANGE OR RENUMBER what is here: no ordinal, type, default, order of union members or file

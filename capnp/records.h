@@ -1,7 +1,7 @@
 #pragma once
 
 // The stored forms: what RocksDB holds under a key, see capnp/records.capnp and
-// docs/internals/storage.md. Each is one frame as in capnp/codec.h with a root `Stored` that names
+// memory/rows/store_keys.h. Each is one frame as in capnp/codec.h with a root `Stored` that names
 // its format and its kind, so that bytes of another kind are refused rather than misread.
 //
 // decode_stored() takes bytes at any alignment. Errors: kCorrupt for bytes that can't be read,

@@ -1,7 +1,12 @@
 #pragma once
 
-// The compact stored form of a key's merge state, as defined in docs/internals/storage.md. It can
-// refer to an earlier state of the key, and then holds only the shares that changed.
+// The compact stored form of a key's merge state. It can refer to an earlier state of the key: the
+// bits of `kept` say that the shares (1), timestamps (2) or vector clock (4) start from that one.
+// It then holds only the shares that changed, and omits the other two lists.
+//
+//   merge_state := kept(1) { count path { next_name signed_total }* }* 0
+//                  [count { path(8) hlc(8) }*] [count { name number }*]
+//   next_name   := length_shared_with_the_previous_name rest
 
 #include <string>
 #include <string_view>

@@ -5,6 +5,10 @@
 // other. In the encodings of base/bytes.h:
 //
 //   stub := content_type(1) size hash(16) id queued(1)
+//
+// A large value's hash is XXH3-128 over the content type, the hash so far and that of the next
+// chunk, starting from zero. Its id is random with the top bit set; any other derives from the
+// revision of its commit. Ids are never reused.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 
-// A store on disk. One directory belongs to one process at a time; what lies in it, byte by byte,
+// A store on disk. One directory belongs to one process at a time; what lies in it
 // is in docs/internals/storage.md:
 //
 //   LOCK.waggle   held (flock) by the process that has the store open; its pid

@@ -1,8 +1,7 @@
 #pragma once
 
-// Encodes the operations of the operation log, as defined in docs/internals/storage.md. The ledger
-// encodes plain records while it commits them, and the store all others; memory/log/log_format.h
-// reads both.
+// Encodes the operations of the operation log. The ledger encodes plain records while it commits
+// them, and the store all others; memory/log/log_format.h has the layout, and reads both.
 
 #include <algorithm>
 #include <cstddef>

@@ -2,7 +2,7 @@
 
 // What a step wants made durable, as typed rows. The rows of all steps that the host joins go into
 // one atomic, synced batch; the store (memory/commit_store.h) turns them into bytes, the layout is
-// in docs/internals/storage.md. A coordinator and an agent use different rows of the same
+// in memory/rows/store_keys.h. A coordinator and an agent use different rows of the same
 // vocabulary.
 
 #include <cstddef>
@@ -28,24 +28,24 @@ namespace waggle {
 
 // DO NOT CHANGE the letters.
 enum class AuxTable : char {
-  kReadRules = 'g',
-  kMembers = 'm',
-  kDeliveries = 'd',
-  kReports = 'r',
-  kRefusedWork = 'f',
-  kReceivedVersions = 'k',
-  kUploads = 'u',
-  kCachedValues = 'v',
-  kSpentOffers = 'o',
-  kEarlyDecisions = 'e',
-  kRoundReports = 's',
-  kPresenceMarkers = 'p',
-  kBlockedEntities = 'b',
-  kTrailGaps = 't',
-  kTaskStarts = 'q',
-  kTaskFormat = 'x',
-  kSchedules = 'z',
-  kEphemeralWriters = 'w'
+  kReadRules = 'g',         // "periods" -> the read rules of each period; view_history.cc
+  kMembers = 'm',           // agent -> its state and shares; member_entry.cc
+  kDeliveries = 'd',        // a message's key -> its delivery count and last receive
+  kReports = 'r',           // key -> the base, hash and time of its report
+  kRefusedWork = 'f',       // number -> a refused write, 0 -> the last; refused_work.cc
+  kReceivedVersions = 'k',  // key -> its version; earlier_versions.cc
+  kUploads = 'u',           // key, agent, token -> reservation and stub; then "c" -> check
+  kCachedValues = 'v',      // hash(16), key -> a detached value
+  kSpentOffers = 'o',       // number -> offers and their outcomes; spent_offers.cc
+  kEarlyDecisions = 'e',    // timestamp, hash -> keys and members; early_decisions.cc
+  kRoundReports = 's',      // agent, process, request -> report; stored_report.cc
+  kPresenceMarkers = 'p',   // hash of a marker that has no key -> when it was renewed
+  kBlockedEntities = 'b',   // hash of a marker -> when a call with privacy failed
+  kTrailGaps = 't',         // space -> longest trail, bitmap of hashed entity names
+  kTaskStarts = 'q',        // window in ms, "/", group -> recent starts; rate.cc
+  kTaskFormat = 'x',        // "", "groups" or "schedules" -> "1" while that is in use
+  kSchedules = 'z',         // name -> progress and last result; schedule_service.cc
+  kEphemeralWriters = 'w'   // hash of a key -> its last writer, and since when
 };
 // A row of a side table; see protocol/side_tables.h.
 struct AuxRow {

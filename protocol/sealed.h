@@ -16,6 +16,11 @@
 // That is what lets agents that don't know each other's values agree in a round, and a write that
 // changes nothing be seen as one. What it gives away is that two values of one key are equal.
 //
+// The step is 32 bytes, and above 512 bytes at most 12%. Nothing is compressed, because the length
+// would leak content. A large value is a series of `length(8) sealed`, each sealed for the key
+// followed by the byte 0xff. A segment's string is the previous segment's tag (zeros at first), a
+// byte that is 1 in the last segment, and up to 262,080 bytes of the value.
+//
 // Keys of a secret of 32 random bytes: crypto_kdf of libsodium, context "waggle-g", 1 for nonces,
 // 2 for the cipher, 3 for the fingerprint. DO NOT CHANGE any of this: values are kept so.
 

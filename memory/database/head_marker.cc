@@ -22,7 +22,11 @@
 namespace waggle {
 namespace {
 
-// DO NOT CHANGE: the layout on disk, docs/internals/storage.md.
+// DO NOT CHANGE: the layout on disk. The valid slot with the higher counter applies, and the
+// checksum is XXH3-128 (high, low) from the counter to the end of the body.
+//
+//   slot := "WGLHEAD1" checksum(16) counter(8) body_length(8) body
+//   body := epoch(8) ended(1) swarm_count(8) { name_length(8) name head(8) }*
 constexpr std::string_view kMarkerMagic = "WGLHEAD1";
 constexpr std::size_t kSlotBytes = 8192;
 constexpr std::size_t kHashBytes = 16;

@@ -8,7 +8,7 @@
 // An agent's store has one too, with one head that has no name: how many batches were synced. With
 // fewer it would miss writes that were queued, and send again what was settled long ago.
 //
-// The file is two slots, docs/internals/storage.md has their bytes. A write goes to the *open*
+// The file is two slots, head_marker.cc has their bytes. A write goes to the *open*
 // slot; once that slot was synced the other one becomes open, so one whole slot is always on disk:
 //
 //    publish() --> open slot --(a second later: fdatasync)--> closed; the other one is open

@@ -18,7 +18,7 @@ namespace {
 // Sorts before MANIFEST: who copies in the order of names has an older one of it, never a newer.
 constexpr std::string_view kFile = "CHECK";
 
-// DO NOT CHANGE: the layout on disk, docs/internals/storage.md.
+// DO NOT CHANGE: the layout on disk.
 std::string line_of(const std::string& name, std::string_view manifest) {
   const std::string said =
       name + " " + std::to_string(manifest.size()) + " " + to_hex(hash128(manifest)) + " ";

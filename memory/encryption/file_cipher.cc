@@ -12,7 +12,15 @@
 namespace waggle {
 namespace {
 
-// DO NOT CHANGE: the layout on disk, docs/internals/storage.md.
+// DO NOT CHANGE: the layout on disk.
+//
+//   file := "WGLCRYP1" nonce(24) key_id(24) check(8) ciphertext
+//
+// `key_id` is a keyed BLAKE2b of the first 32 bytes, and `check` the low half of XXH3-128 over the
+// first 56. A file under 64 bytes is empty. The store's secret is subkey 3 of the key file, from
+// which crypto_kdf derives keys 1 (files), 2 (snapshots) and 100 (`key_id`). A snapshot has the
+// magic "WGLCSNP1", and then secretstream frames, each with a length(4) and up to 64 KiB of
+// plaintext. The last is tagged FINAL.
 constexpr std::size_t kMagicBytes = 8;
 constexpr std::size_t kKeyCheckBytes = 24;
 constexpr std::size_t kChecked = kMagicBytes + std::tuple_size_v<CipherNonce> + kKeyCheckBytes;

@@ -1,7 +1,7 @@
 #pragma once
 
 // How the bytes of an encrypted file are made: a head, and a stream of bytes that can be read and
-// written at any place. docs/internals/storage.md has the bytes.
+// written at any place. file_cipher.cc has the bytes.
 //
 //   head     64 bytes: magic, a random nonce, by which key, a checksum
 //   content  XChaCha20 under a key derived from the store's, with the file's nonce; as long as

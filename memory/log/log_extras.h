@@ -1,7 +1,13 @@
 #pragma once
 
 // The part of a logged image that holds a record's metadata, receipt hash, signature and merge
-// state. See docs/internals/storage.md.
+// state.
+//
+//   extras := 0x00 | 0x03 flags(1) count { name text }* [receipt_hash(32) receipts] [choice]
+//             [signature(64)] [merge_state]
+//
+// Store format 3 wrote 0x01 or, for an unchanged merge state, 0x02, followed by a record without a
+// value. Both are still read.
 
 #include "base/bytes.h"
 #include "protocol/record.h"

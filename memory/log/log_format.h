@@ -1,8 +1,18 @@
 #pragma once
 
-// The bytes of the operation log, as defined in docs/internals/storage.md. An entry holds
-// consecutive operations of one swarm. Each operation carries a record image: a whole record, or
-// its difference from the key's previous record.
+// The bytes of the operation log. An entry holds consecutive operations of one swarm. Each
+// operation carries a record image: a whole record, or its difference from the key's previous one.
+//
+//   bounds    := start_revision start_offset expired_revision expired_offset
+//   entry     := 0x01 start_offset signed_time count operation* check(8)
+//   operation := kind(1) [verb agent user device] key parent_version length image
+//   image     := form(1) version signed_time content_hash(16) extras
+//                hlc(8) writer incarnation(8) seq value
+//
+// `kind` is 0 for a write, 1 an amendment, 2 a clear and 3 a discarded tombstone. With 0x80, the
+// four names repeat those of the previous operation. `form` is 0 for a tombstone, 1 for type(1) and
+// the whole value, 2 a delta, 3 an unchanged value, and 4 as 1 with a merge state that refers to
+// the previous record. `check` is the low half of XXH3-128 over the rest of the entry.
 //
 // Nothing here does I/O. Decoding fails with kCorrupt.
 

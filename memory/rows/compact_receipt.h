@@ -1,7 +1,12 @@
 #pragma once
 
-// The short stored form of a receipt, as defined in docs/internals/storage.md. It leaves out the
-// key, which is in the row's key, and every hash that can be computed from a value.
+// The short stored form of a receipt. It leaves out the key, which is in the row's key, and every
+// hash that can be computed from a value. In the encodings of base/bytes.h:
+//
+//   receipt := 0xfe version round(8) rule output(16) previous(32) signed_time electorate merged_at
+//              count input*
+//   input   := flags next_name signed_version_change signed_hlc_change [register] [crdt(1)]
+//              [weight] [type(1) value] [merge_state] [content_hash(16)]
 
 #include <string>
 #include <string_view>

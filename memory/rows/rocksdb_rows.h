@@ -1,8 +1,8 @@
 #pragma once
 
 // Rows as RocksDB holds them: a row becomes operations of a write batch, and families become what
-// load gives. The layout is in store_keys.h and docs/internals/storage.md. What comes out must be
-// what RowTable gives for the same rows; tests/memory compares the two.
+// load gives. The layout is in store_keys.h. What comes out must be what RowTable gives for the
+// same rows; tests/memory compares the two.
 
 #include <cstdint>
 #include <vector>

@@ -1,9 +1,8 @@
 #pragma once
 
-// The keys under which a store on disk keeps its rows; docs/internals/storage.md shows them with an
-// example. Numbers are big-endian, so that bytes order as numbers do. Every name that is followed
-// by more has its length in front: no name is the beginning of another, and a scan of one swarm,
-// writer or key never meets another's rows.
+// The keys under which a store on disk keeps its rows. Numbers are big-endian, so that bytes order
+// as numbers do. Every name that is followed by more has its length in front: no name is the
+// beginning of another, and a scan of one swarm, writer or key never meets another's rows.
 //
 //   name := length (1 byte) bytes
 //
@@ -14,7 +13,11 @@
 //   meta        "swarm/" swarm                                          SwarmRow
 //   meta        "amended/" name(swarm) key                              Record without a value
 //   meta        "aux/" name(swarm) table(1) key                         AuxRow::value
+//   meta        "purged"                                                "1" while a purge runs
+//   meta        "incoming"                                              name(swarm) that moves in
 //   state       name(swarm) key                                         Record
+//   changes     name(swarm)                                             bounds of the log
+//   changes     name(swarm) revision(8) offset(8)                       log entry that ends there
 //   writers     name(swarm) name(agent) incarnation(8)                  WriterRow
 //   writers     name(swarm) 0x00 'j' number(8)                          see writer_journal.h
 //   outcomes    name(swarm) name(agent) incarnation(8) seq(8)           Outcomes, from that seq on
@@ -24,13 +27,17 @@
 //   detached    name(swarm) 'r' revision(8) length(2) key id(8)         size of a released value
 //   detached    name(swarm) 'v' length(2) key id(8) index(4)            a chunk's bytes
 //
-// and of an agent, whose store belongs to one agent of one swarm:
+// In `history`, key 0xff agent holds that agent's merged writes. With "~offer." or "~report." and a
+// hash in place of the agent, it holds its last weighed offer or report.
+//
+// The rows of an agent, whose store belongs to one agent of one swarm:
 //
 //   meta        "identity", "cursor"                                    IdentityRow, Cursor
 //               "batches"                                               how many were synced, text
 //   outbox      incarnation(8) seq(8)                                   order(8) Mutation or
 //                                                                       DecidedWrite
 //   replica     key                                                     Record
+//   detached    as above, with an empty swarm and key; id 0 lists the cache as { key stub }*
 //
 // and of a NamespaceStore:
 //

@@ -2,7 +2,7 @@
 
 // Rows as they lie in a store's families, back as the structs of protocol/row.h: one function a
 // family. What reads a database, a snapshot or a damaged store reads through these. The layout is
-// in store_keys.h and docs/internals/storage.md.
+// in store_keys.h.
 //
 // Errors of all: kCorrupt for a key of no known shape or a value that can't be decoded,
 // kUnsupported for a value written by a newer Waggle. The text names the row, and not the file or

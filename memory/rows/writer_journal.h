@@ -5,7 +5,10 @@
 // effect on the families `writers` and `outcomes`. Most outcomes are confirmed before then.
 //
 // The journal is apart from the operation log, so that it takes no room from the history, and a
-// purge can drop it whole. docs/internals/storage.md has its format. Nothing here does I/O.
+// purge can drop it whole. Nothing here does I/O.
+//
+// An entry is { family key value }*, where the family is 0 for `writers` and 1 for `outcomes`. Keys
+// omit the swarm, and an empty value deletes.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,7 +1,12 @@
 #pragma once
 
-// A snapshot of a whole cluster in one file; docs/internals/storage.md describes the format. It
-// holds an ordinary snapshot of each shard, and then a manifest that binds them by their digests.
+// A snapshot of a whole cluster in one file. It holds an ordinary snapshot of each shard, and one
+// whose only row is a manifest that binds them by their digests. Each is encrypted separately.
+//
+//   cluster  := magic shard_snapshot+ manifest_snapshot manifest_offset(8) magic
+//   magic    := "WGLCLUS\r\n\x1a\n"
+//   manifest := format, cluster id, signed security, placements as JSON, shard count, shard+
+//   shard    := size, digest(32), signed generation, signed last log entry
 
 #include <cstdint>
 #include <string>

@@ -10,8 +10,19 @@
 namespace waggle {
 namespace {
 
-// DO NOT CHANGE: the layout, docs/internals/storage.md. The line breaks show a copy that was made
-// as text.
+// DO NOT CHANGE: the layout. The line breaks in the magic show a copy that was made as text.
+//
+//   snapshot := magic format(8) check(8) head_block rows_block* end_block
+//   block    := kind(1) packing(1) length(8) check(8) payload(length) digest(32)
+//   head (1) := program signed_unix_millis store_format epoch(8) count
+//               { swarm head floor ( 0 | 1 digest_high(8) digest_low(8) ) }*
+//   rows (2) := family count { key value }*
+//   end (3)  := count { family row_count }*
+//
+// `packing` is 1 for base/packing.h. `check` is the low half of XXH3-128 over the magic and format
+// or, in a block, over the previous digest, kind, packing and length. The first digest follows a
+// hash of the file header. The families are in the order meta, state, changes, history, writers,
+// outcomes, conflicts, receipts, detached.
 constexpr std::string_view kMagic = "WGLSNAP\r\n\x1a\n";
 constexpr std::size_t kPreludeBytes = kMagic.size() + 8 + 8;  // magic, format, check
 constexpr std::size_t kHeaderBytes = 1 + 1 + 8 + 8;           // kind, packing, length, check

@@ -1,8 +1,8 @@
 #pragma once
 
 // A snapshot as a stream of bytes: everything a coordinator's store held at one moment, in a form
-// of our own that can be checked without a store, a server or RocksDB. docs/internals/storage.md
-// has the bytes:
+// of our own that can be checked without a store, a server or RocksDB. snapshot_format.cc has
+// the bytes:
 //
 //   prelude            magic, format
 //   block  head        when, by which Waggle, the epoch, the swarms with their heads
@@ -35,8 +35,7 @@
 
 namespace waggle {
 
-// DO NOT CHANGE the meaning of a number that was given out; docs/internals/storage.md says what is
-// in which.
+// DO NOT CHANGE the meaning of a number that was given out.
 inline constexpr std::uint64_t kSnapshotFormat = 1;
 inline constexpr std::size_t kSnapshotBlockBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kSnapshotBlockBytesMax = std::size_t{64} << 20;

@@ -83,7 +83,7 @@ std::string sound_snapshot() {
 // A block of this size continues in a second piece.
 constexpr std::size_t kLongestPiece = 255;
 
-// docs/internals/storage.md: each block is [kind, packed, length, check] bytes [digest].
+// memory/snapshot/snapshot_format.cc: each block is [kind, packed, length, check] bytes [digest].
 std::string sealed(Input& input) {
   std::string out = sound_snapshot().substr(0, kPreludeBytes);
   ChainHash digest = chain_hash(out);

@@ -30,7 +30,6 @@ const keys::WriterAt kDrone{kBees, AgentId("drone"), Incarnation(9)};
 
 }  // namespace
 
-// The example of docs/internals/storage.md.
 BOOST_AUTO_TEST_CASE(keys_have_the_bytes_that_the_page_shows) {
   BOOST_TEST(keys::swarm(kBees) == "swarm/bees");
   BOOST_TEST(hex(keys::state(kBees, Key("nectar"))) ==

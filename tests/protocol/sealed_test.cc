@@ -33,7 +33,7 @@ struct Sealer {
   Register sealed = key.seal(kBees, kNest, kOak).value();
 };
 
-// By the page of docs/internals/storage.md, with Python's hashlib and another ChaCha20-Poly1305.
+// By the layout in protocol/sealed.h, with Python's hashlib and another ChaCha20-Poly1305.
 BOOST_AUTO_TEST_CASE(the_bytes_are_those_of_an_independent_implementation) {
   const Sealer one;
   BOOST_TEST(to_hex(one.key.fingerprint()) == "f997daf70fa3c653");
