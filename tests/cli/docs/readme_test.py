@@ -165,6 +165,12 @@ class Pages(Case):
         for page in [ROOT / "README.md", *ROOT.glob("docs/start/*.md")]:
             self.assertTrue(blocks(page, "console") or blocks(page, "python"), page)
 
+    def test_feature_pages_and_known_limitations_stay_short(self):
+        for page in ROOT.glob("docs/features/*.md"):
+            self.assertLessEqual(len(page.read_text("utf-8").split()), 1500, page)
+        entries = prose(ROOT / "docs/reference/known-limitations.md").count("\n- ")
+        self.assertIn(entries, range(1, 41))
+
     def test_relative_links_resolve(self):
         broken = [f"{page.relative_to(ROOT)}: {os.path.relpath(target, ROOT)}#{anchor}"
                   for page in PAGES for target, anchor in links(page)
