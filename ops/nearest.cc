@@ -10,11 +10,10 @@ namespace {
 
 // What other programs call it.
 constexpr std::pair<std::string_view, std::string_view> kOtherWords[] = {
-    {"set", "put"},     {"write", "put"},      {"read", "get"},     {"delete", "rm"},
-    {"del", "rm"},      {"del", "delete"},     {"rm", "delete"},    {"list", "ls"},
-    {"ls", "list"},     {"prefix", "glob"},    {"pattern", "glob"}, {"by", "amount"},
-    {"name", "title"},  {"subscribe", "tail"}, {"watch", "tail"},   {"lock", "claim"},
-    {"result", "wait"}, {"output", "wait"}};
+    {"set", "put"},    {"write", "put"},      {"read", "get"},     {"delete", "rm"},
+    {"del", "rm"},     {"del", "delete"},     {"rm", "delete"},    {"list", "ls"},
+    {"ls", "list"},    {"prefix", "glob"},    {"pattern", "glob"}, {"by", "amount"},
+    {"name", "title"}, {"subscribe", "tail"}, {"watch", "tail"},   {"lock", "claim"}};
 
 }  // namespace
 

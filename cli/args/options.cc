@@ -525,6 +525,8 @@ class Parser {
     const Operation* row = find_operation(stray);
     if (app->get_name() == "state" && row != nullptr && row->command.empty())
       hint = fmt::format(R"(; write {{"op":"{}",...}} to waggle agent run)", stray);
+    if (app->get_name() == "task" && (stray == "result" || stray == "output"))
+      hint = "; `waggle task wait ID` prints a task's result";
     std::vector<std::string> nested;
     for (const DeclaredCommand& one : commands_)
       if (app == &app_ &&

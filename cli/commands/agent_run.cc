@@ -194,7 +194,8 @@ class AgentProgram {
     unreadable_ = size < 0;
     if (unreadable_) say(fmt::format("standard input can't be read: {}", std::strerror(errno)));
     input_.finish(take);
-    if (lines_ == 0 && (on_change_ || on_proposal_ || !args_.on_state_request.empty()))
+    if (!unreadable_ && lines_ == 0 &&
+        (on_change_ || on_proposal_ || !args_.on_state_request.empty()))
       say("standard input is empty, so the agent leaves; add --no-stdin to keep its handlers "
           "running");
     begin_drain();

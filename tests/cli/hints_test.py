@@ -50,7 +50,7 @@ class Hints(program.Case):
         self.assertIn("2 tasks are done without", self.expect(0, "task", "wait", "a", "b").stderr)
         self.assertEqual(self.expect(0, "task", "wait", "kept").stderr, "")
         self.assertEqual(self.expect(0, "task", "wait", "a", "--json").stderr, "")
-        self.assertIn("did you mean 'wait'?", self.expect(2, "task", "result", "a").stderr)
+        self.assertIn("waggle task wait ID", self.expect(2, "task", "result", "a").stderr)
 
     def test_a_delta_folds_internal_keys_only_on_a_terminal(self):
         self.serve("--memory")

@@ -54,6 +54,7 @@ await scenario("the demo fills every view, accessibly in both themes", async (si
   await site.sees(/[1-9].*commits/, ".legend");
   await site.sees(/\d.*p99/, ".legend");
   await site.sees("checks passed");
+  await site.sees(/^Oldest open workFor /, ".notes");
   const benchmarked = Object.keys(
     JSON.parse(readFileSync(join(SOURCE, "bench/dashboard_requests.json"))),
   );

@@ -30,7 +30,7 @@ const keys::WriterAt kDrone{kBees, AgentId("drone"), Incarnation(9)};
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(keys_have_the_bytes_that_the_page_shows) {
+BOOST_AUTO_TEST_CASE(keys_have_their_fixed_layout) {
   BOOST_TEST(keys::swarm(kBees) == "swarm/bees");
   BOOST_TEST(hex(keys::state(kBees, Key("nectar"))) ==
              "0462656573"

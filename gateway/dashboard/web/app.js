@@ -103,7 +103,7 @@ function topBar(swarm, connection) {
       select("Swarm", names, swarm, (name) =>
         location.assign(linkTo(route().view, { swarm: name })),
       ),
-    h("button", { onclick: togglePaused }, paused ? "Refresh again" : "Stop refreshing"),
+    h("button", { onclick: togglePaused }, paused ? "Resume refreshing" : "Stop refreshing"),
   );
 }
 
