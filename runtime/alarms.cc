@@ -53,8 +53,8 @@ void Alarms::watch_states(const Coordinator& core, std::uint64_t most) {
   for (const SwarmId& id : core.swarms()) {
     const std::uint64_t bytes = core.swarm(id)->bytes();
     const std::string measured =
-        fmt::format("the state of swarm '{}' uses {}, limits.state_bytes_max is {}", id.value(),
-                    size_text(bytes), size_text(most));
+        fmt::format("the state of swarm '{}' uses {} of the {} that limits.state_bytes_max allows",
+                    id.value(), size_text(bytes), size_text(most));
     if (bytes > most && raised_.insert("state " + id.value()).second)
       raise(measured + "; writes that grow the state are deferred; " + kHowToMakeRoom +
             ", or raise the limit");

@@ -312,8 +312,9 @@ void RoundService::ask(Round&& round) {
   const bool hidden = has_private_keys(swarm, round);
   if (round.asking.roster.empty()) {
     report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-           fmt::format("swarm '{}' has no live member to ask{}", round.request.swarm.value(),
-                       round.request.in_area ? " in this area" : ""));
+           fmt::format("swarm '{}' has no live member to ask{}{}", round.request.swarm.value(),
+                       round.request.in_area ? " in this area" : "",
+                       hidden ? " that may read these keys" : ""));
     return;
   }
   for (const Key& key : round.request.wanted) round.asking.keys.push_back(asked_key(swarm, key));

@@ -82,6 +82,17 @@ class Hints(program.Case):
         done = self.expect(0, *run, "--on-change", "true", input='{"op":"leave"}\n')
         self.assertNotIn("--no-stdin", done.stderr)
 
+    def test_a_round_says_that_no_member_may_read_its_keys(self):
+        rules = self.directory / "access.toml"
+        rules.write_text('[[rule]]\nagents = ["*"]\nkeys = ["open"]\nallow = ["read"]\n'
+                         '[[rule]]\nagents = ["~client"]\nallow = ["read", "write", "sync"]\n')
+        rules.chmod(0o644)
+        self.serve("--memory", "--access-rules", rules)
+        self.out("state", "put", "open", "creates the swarm")
+        self.attached_agent("scout")
+        self.assertIn("no live member to ask that may read these keys",
+                      self.expect(5, "sync", "secret").stderr)
+
     def test_a_missing_coordinator_is_explained_without_relays(self):
         self.endpoint = f"tcp://127.0.0.1:{self.reserve_port(0)}"
         done = self.expect(5, "status", "--timeout", program.BRIEF_TIMEOUT)

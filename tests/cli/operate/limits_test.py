@@ -30,7 +30,7 @@ class Limits(program.Case):
         coordinator = self.serve(config='[limits]\nstate_bytes_max = "64KiB"\n')
         self.out("state", "put", "k", "x" * (80 << 10))
         coordinator.wait_for_message("ALARM: the state of swarm 'default' uses 80")
-        coordinator.wait_for_message("limits.state_bytes_max is 64 KiB")
+        coordinator.wait_for_message("of the 64 KiB that limits.state_bytes_max allows")
         refused = self.json("state", "put", "m", "v", code=5)
         self.assertEqual(refused["reason"], "state_full")
         self.out("state", "rm", "k")
