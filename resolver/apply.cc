@@ -195,8 +195,8 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
     return Verdict::conflicts(
         ConflictKind::kConcurrentUpdate,
         fmt::format("'{}' was written first by {} at revision {} and its "
-                    "policy is fww; delete the key to replace it",
-                    s.entry.key.value(), shown_name(s.current()->writer.agent),
+                    "policy is fww; to replace it, write on the condition of that version",
+                    s.entry.key.value(), actor_name(s.current()->writer.agent).value(),
                     s.current()->version.value()));
   // A change made of what stands, that comes to what stands: nothing to tell anybody.
   if (std::holds_alternative<ExpectUnchanged>(s.entry.expect) && s.entry.metadata.empty() &&

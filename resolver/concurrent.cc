@@ -223,11 +223,13 @@ class Chain {
     verdict.merged = merged.value != *w_.value;
     if (favor == MergeFavor::kOurs) {
       verdict.conflict = ConflictKind::kFieldConflict;
-      verdict.text = fmt::format("merged with a concurrent write by {}, which won for: {}",
-                                 concurrent_writer(w_.standing, w_.author), where);
+      verdict.text =
+          fmt::format("merged with a concurrent write by {}, whose change to {} was kept",
+                      concurrent_writer(w_.standing, w_.author), where);
     } else if (favor == MergeFavor::kTheirs) {
-      verdict.text = fmt::format("merged with a concurrent write by {}, which lost for: {}",
-                                 concurrent_writer(w_.standing, w_.author), where);
+      verdict.text =
+          fmt::format("merged with a concurrent write by {}, whose change to {} was replaced",
+                      concurrent_writer(w_.standing, w_.author), where);
     }
     return verdict;
   }
@@ -277,8 +279,7 @@ class Chain {
 }  // namespace
 
 std::string concurrent_writer(const Record& record, const Author& author) {
-  return author.wrote(record.writer) ? "another writer"
-                                     : std::string(shown_name(record.writer.agent));
+  return author.wrote(record.writer) ? "another writer" : actor_name(record.writer.agent).value();
 }
 
 std::string concurrent_change(const Record& record, const Author& author) {

@@ -23,7 +23,7 @@ bool is_united(const JsonConflict& conflict) {
 }
 
 std::string name_of(const JsonConflict& conflict) {
-  std::string place = conflict.path.empty() ? "the whole" : conflict.path;
+  std::string place = conflict.path.empty() ? "the whole value" : conflict.path;
   if (conflict.kind == JsonConflictKind::kBothChanged) return place;
   return fmt::format("{} ({})", place, to_text(conflict.kind));
 }

@@ -82,14 +82,15 @@ constexpr HealthRule kHealthRules[] = {
      "Check disk and CPU load, or move the data directory to a faster disk."},
     {"rounds", "performance", "recent_timed_out_rounds", "recent_rounds", exceeds_percent<10>,
      "rounds that timed out waiting for an answer in the last minute: {} of {}",
-     "Run `waggle sync` to see who does not answer, or raise the round timeout."},
+     "Run `waggle sync KEY` to see who does not answer, or raise the round timeout."},
     {"lag", "performance", "agent_lag_max", nullptr, exceeds<10'000>,
      "largest agent lag in revisions: {}",
      "Give slow agents more CPU or bandwidth, or subscribe them to fewer keys."},
     {"overload", "performance", "recent_overloads", nullptr, exceeds<0>,
      "requests refused as overloaded in the last minute: {}",
      "Find the sender with `waggle agent ls`; slow it down or raise the [limits] settings. "
-     "If `state_size` or `memory` warns too, start there."},
+     "If `state_size` or `memory` warns too, start there. Agents that catch up on a large state "
+     "also cause this for a moment, which needs no action."},
     {"disk", "resources", "disk_free_bytes", "disk_reserve_bytes", below_twice,
      "{} free; writes stop below {}", kFreeDiskSpace},
     {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,

@@ -277,9 +277,11 @@ std::string time_left_text(std::int64_t millis) {
 }
 
 std::string refusal_summary(const Activity::Refusals& refusals) {
+  std::string_view text = refusals.error.text;
+  // The remedy follows the semicolon, and find_reached_limit() has given it.
+  if (refusals.error.code == Code::kOverloaded) text = text.substr(0, text.find(';'));
   return fmt::format("{}{}: {}", to_text(refusals.error.code),
-                     refusals.key.empty() ? "" : " on " + quoted_name(refusals.key),
-                     refusals.error.text);
+                     refusals.key.empty() ? "" : " on " + quoted_name(refusals.key), text);
 }
 
 // `match` is the subject, and `after` the minimum age in milliseconds.

@@ -103,7 +103,8 @@ void report_failed_rounds(Diagnosis& diagnosis, const std::vector<const Finished
   }
   if (!concerned || (finding.on.count == 0 && !last.lacked_offers)) return;
   finding.text = fmt::format(
-      "The last {} rounds on {} timed out {}.", failures.size(), finding.blocked.listed(),
+      "The last {} rounds on {} failed. The latest timed out {}.", failures.size(),
+      finding.blocked.listed(),
       last.lacked_offers ? "with too few offers" : "without an answer from " + finding.on.listed());
   finding.advice = last.lacked_offers
                        ? "Let more members offer, or require fewer offers. Then run it again."

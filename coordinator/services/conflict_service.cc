@@ -101,7 +101,7 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   outcome.text = fmt::format(
       "'{}' was changed concurrently by {} at revision {}; the write is parked as conflict {}, and "
       "the current value stays until it is resolved",
-      entry.key.value(), shown_name(current.writer.agent), current.version.value(),
+      entry.key.value(), actor_name(current.writer.agent).value(), current.version.value(),
       conflict_name(parked->id));
   return outcome;
 }

@@ -84,10 +84,10 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   ClaimResult none = claim_refusal(
       Code::kNotFound, Reason::kNone,
       fmt::format(
-          "no ready task in '{}' matches this worker (capabilities: {}); an open task may be "
+          "no ready task{} matches this worker (capabilities: {}); an open task may be "
           "waiting for a dependency, its start time or a place in its group, or need a "
-          "capability that is missing from the argument 'can'",
-          request.pattern,
+          "capability that this worker has not declared",
+          request.pattern == std::string(kTaskKeys) + '*' ? "" : " in '" + request.pattern + "'",
           wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
   explain_held_back(wanted, none);
   // A prefetched task may be returned soon, so the worker should ask again for this long.

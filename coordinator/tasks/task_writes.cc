@@ -172,7 +172,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   if (report->kind == TaskReport::Kind::kChange) return change(session, task, *report, author);
   if (held == nullptr)
     return refused(Code::kDenied, Reason::kStaleToken,
-                   fmt::format("nobody holds the task '{}' now; claim it first", id));
+                   fmt::format("the claim on task '{}' has ended, or was never granted", id));
   if (held->token != mutation.fence)
     return refused(
         Code::kDenied,

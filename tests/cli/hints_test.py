@@ -2,6 +2,7 @@
 
 import os
 import pty
+import signal
 import subprocess
 
 import program
@@ -92,6 +93,33 @@ class Hints(program.Case):
         self.attached_agent("scout")
         self.assertIn("no live member to ask that may read these keys",
                       self.expect(5, "sync", "secret").stderr)
+
+    def test_why_blames_a_member_only_for_the_latest_round(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        self.expect(4, "sync", "k", "--min-offers", "2", "--timeout", program.BRIEF_TIMEOUT)
+        ada.signal(signal.SIGSTOP)
+        self.expect(6, "sync", "k", "--timeout", program.BRIEF_TIMEOUT)
+        [finding] = self.json("why")["findings"]
+        self.assertEqual(finding["text"], "The last 2 rounds on 'k' failed. The latest timed out "
+                         "without an answer from 'ada'.")
+        ada.signal(signal.SIGCONT)
+
+    def test_why_gives_the_remedy_for_a_full_state_once(self):
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        self.out("task", "add", "waits")
+        self.out("state", "put", "k", "x" * (80 << 10))
+        self.attached_agent("ada").send({"op": "put", "key": "more", "value": 1})
+        self.until(lambda: "'ada' was refused" in self.out("why"), "the refusal is shown")
+        self.assertEqual(self.out("why").count("raise limits.state_bytes_max"), 1)
+
+    def test_refusals_use_the_words_of_the_command_line(self):
+        self.serve("--memory", config='[[policy]]\nprefix = "first"\nstrategy = "fww"\n')
+        version = self.out("state", "put", "first", "a").strip()
+        self.assertIn(f"written first by ~client at revision {version} ",
+                      self.expect(4, "state", "put", "first", "b").stderr)
+        self.out("state", "put", "first", "b", "--if-version", version)
+        self.assertIn("no ready task matches", self.expect(3, "task", "run", "--", "true").stderr)
 
     def test_a_missing_coordinator_is_explained_without_relays(self):
         self.endpoint = f"tcp://127.0.0.1:{self.reserve_port(0)}"

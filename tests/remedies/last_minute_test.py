@@ -79,7 +79,7 @@ class SlowChecks(DatabaseCase, RemedyCase):
     def silent_member(self):
         self.ada.signal(signal.SIGSTOP)
         report = self.json("sync", "plan", "--timeout", program.BRIEF_TIMEOUT, code=6)
-        self.await_warning("rounds", "Run `waggle sync` to see who does not answer")
+        self.await_warning("rounds", "Run `waggle sync KEY` to see who does not answer")
         self.assertEqual(report["missing"], ["ada"])
         self.ada.signal(signal.SIGCONT)
         self.assertEqual(self.json("sync", "plan")["missing"], [])
