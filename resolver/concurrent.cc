@@ -224,11 +224,11 @@ class Chain {
     if (favor == MergeFavor::kOurs) {
       verdict.conflict = ConflictKind::kFieldConflict;
       verdict.text =
-          fmt::format("merged with a concurrent write by {}, whose change to {} was kept",
+          fmt::format("merged with a concurrent write by {}, whose changes were kept in: {}",
                       concurrent_writer(w_.standing, w_.author), where);
     } else if (favor == MergeFavor::kTheirs) {
       verdict.text =
-          fmt::format("merged with a concurrent write by {}, whose change to {} was replaced",
+          fmt::format("merged with a concurrent write by {}, whose changes were replaced in: {}",
                       concurrent_writer(w_.standing, w_.author), where);
     }
     return verdict;

@@ -86,7 +86,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
       fmt::format(
           "no ready task{} matches this worker (capabilities: {}); an open task may be "
           "waiting for a dependency, its start time or a place in its group, or need a "
-          "capability that this worker has not declared",
+          "capability that this worker has not declared in the argument 'can'",
           request.pattern == std::string(kTaskKeys) + '*' ? "" : " in '" + request.pattern + "'",
           wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
   explain_held_back(wanted, none);
