@@ -95,7 +95,7 @@ class Hints(program.Case):
                       self.expect(5, "sync", "secret").stderr)
 
     def test_why_blames_a_member_only_for_the_latest_round(self):
-        self.serve("--memory")
+        self.serve("--memory", heartbeat=program.LONG_HEARTBEAT)
         ada = self.attached_agent("ada")
         self.expect(4, "sync", "k", "--min-offers", "2", "--timeout", program.BRIEF_TIMEOUT)
         ada.signal(signal.SIGSTOP)
