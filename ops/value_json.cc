@@ -10,7 +10,6 @@
 #include "base/size_text.h"
 #include "base/text.h"
 #include "crdt/stub.h"
-#include "ops/durations.h"
 #include "protocol/actor.h"
 #include "protocol/sealed.h"
 #include "protocol/shape.h"

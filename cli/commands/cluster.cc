@@ -17,7 +17,6 @@
 #include "cluster/admin.h"
 #include "cluster/backup.h"
 #include "cluster/security.h"
-#include "ops/durations.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/store_key_file.h"
 

@@ -6,7 +6,6 @@
 #include "cli/commands/feed.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
 #include "ops/record_json.h"
 #include "protocol/keyspace.h"
 

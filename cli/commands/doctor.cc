@@ -6,7 +6,6 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "memory/database/rocksdb_doctor.h"
-#include "ops/durations.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle::cli {

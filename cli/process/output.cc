@@ -15,7 +15,6 @@
 
 #include "base/size_text.h"
 #include "cli/process/log.h"
-#include "ops/durations.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/subscriptions.h"
