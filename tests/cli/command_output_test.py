@@ -1,9 +1,5 @@
 """What `waggle task run` does with its command's output and name."""
 
-import os
-import pty
-import subprocess
-
 import program
 
 
@@ -49,15 +45,10 @@ class CommandOutput(program.Case):
     def test_at_a_terminal_the_command_writes_to_a_terminal(self) -> None:
         self.serve()
         self.add()
-        screen, terminal = pty.openpty()
-        self.addCleanup(os.close, screen)
-        self.addCleanup(os.close, terminal)
-        subprocess.run([program.PROGRAM, "task", "run", "--coordinator", self.endpoint, "--",
-                        "sh", "-c", "test -t 1 -a -t 2 && echo one && echo two >&2; exit 1"],
-                       stdout=terminal, stderr=terminal, env=program.environment(),
-                       timeout=program.PATIENCE, check=False)
+        script = "test -t 1 -a -t 2 && echo one && echo two >&2; exit 1"
+        screen = self.on_a_terminal("task", "run", "--", "sh", "-c", script, check=False)
         self.assertEqual(self.json("task", "show", "t")["failures"][0]["output"], "one\ntwo\n")
-        self.assertIn(b"one\r\n", os.read(screen, 4096))
+        self.assertIn(b"one\r\n", screen.read1(4096))
 
     def test_a_name_that_leaves_no_room_for_the_workers_number_is_refused(self) -> None:
         done = self.expect(2, "task", "run", "--as", "n" * 64, "--workers", 2, "--", "true")

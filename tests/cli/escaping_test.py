@@ -1,9 +1,5 @@
 """Text written by other agents cannot control a terminal or forge a message."""
 
-import os
-import pty
-import subprocess
-
 import program
 
 HOSTILE = "x\x1b[31m\u009b\nwaggle: y"
@@ -22,13 +18,8 @@ class Escaping(program.Case):
     def test_a_value_is_escaped_on_a_terminal_and_exact_in_a_pipe(self):
         self.out("state", "put", "k", HOSTILE)
         self.assertEqual(self.out("state", "get", "k"), HOSTILE)
-        screen, terminal = pty.openpty()
-        with open(screen, "rb") as reader:
-            self.addCleanup(os.close, terminal)
-            subprocess.run([program.PROGRAM, "state", "get", "k", "--coordinator", self.endpoint],
-                           env=program.environment(HOME=self.directory), stdout=terminal,
-                           check=True, timeout=program.PATIENCE)
-            self.assertEqual(reader.readline(), b"x\\x1b[31m\\u009b\r\n")
+        screen = self.on_a_terminal("state", "get", "k")
+        self.assertEqual(screen.readline(), b"x\\x1b[31m\\u009b\r\n")
 
 
 if __name__ == "__main__":

@@ -1,9 +1,6 @@
 """What the commands tell a person who has not read the manual."""
 
-import os
-import pty
 import signal
-import subprocess
 
 import program
 
@@ -16,16 +13,11 @@ class Hints(program.Case):
         self.assertIn(shown, row)
         return shown
 
-    def on_a_terminal(self, *arguments):
-        screen, terminal = pty.openpty()
-        self.addCleanup(os.close, screen)
-        self.addCleanup(os.close, terminal)
-        subprocess.run([program.PROGRAM, *arguments, "--coordinator", self.endpoint], check=True,
-                       env=program.environment(HOME=self.directory), stdout=terminal,
-                       stderr=terminal, timeout=program.PATIENCE)
+    def delta_on_a_terminal(self, *arguments):
+        screen = self.on_a_terminal("delta", "--since", "0", *arguments)
         text = ""
         while "up to" not in text:
-            text += os.read(screen, 4096).decode()
+            text += screen.readline().decode()
         return text
 
     def test_running_and_successful_attempts_are_counted(self):
@@ -59,10 +51,10 @@ class Hints(program.Case):
         self.out("tree", "create", "notes", "inbox")
         self.out("task", "add", "work", "--id", "job")
         self.out("claim", "take", "plan", "--ttl", "10m")
-        text = self.on_a_terminal("delta", "--since", "0")
+        text = self.delta_on_a_terminal()
         self.assertRegex(text, "(?s)north.*~tree/notes/.*2 internal keys not shown")
         self.assertNotRegex(text, "~task|~claim")
-        self.assertIn("~task/job", self.on_a_terminal("delta", "--since", "0", "--prefix", "~"))
+        self.assertIn("~task/job", self.delta_on_a_terminal("--prefix", "~"))
         self.assertIn("~task/job", self.out("delta", "--since", 0))
 
     def test_not_both_is_said_only_if_both_were_given(self):

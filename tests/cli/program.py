@@ -9,6 +9,7 @@ import io
 import json
 import os
 import pathlib
+import pty
 import queue
 import shutil
 import signal
@@ -291,6 +292,17 @@ class Case(unittest.TestCase):
         done.stdout = done.stdout.decode(errors="replace")
         done.stderr = done.stderr.decode(errors="replace")
         return done
+
+    def on_a_terminal(self, *arguments, check=True):
+        """Runs one command that writes to a terminal; returns the screen as a binary file."""
+        screen, terminal = pty.openpty()
+        reader = open(screen, "rb")
+        self.addCleanup(reader.close)
+        self.addCleanup(os.close, terminal)
+        subprocess.run([PROGRAM, *arguments], stdout=terminal, stderr=terminal, check=check,
+                       env=environment(HOME=self.directory, WAGGLE_COORDINATOR=self.endpoint),
+                       timeout=PATIENCE)
+        return reader
 
     def expect(self, code, *arguments, **options):
         # A timeout leads to exit code 5 or 6.
