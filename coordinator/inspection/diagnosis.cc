@@ -276,10 +276,12 @@ std::string time_left_text(std::int64_t millis) {
   return minutes < 120 ? fmt::format("{} min", minutes) : fmt::format("{} h", (minutes + 59) / 60);
 }
 
-std::string refusal_summary(const Activity::Refusals& refusals) {
+std::string refusal_summary(const Diagnosis& diagnosis, const Activity::Refusals& refusals) {
   std::string_view text = refusals.error.text;
-  // The remedy follows the semicolon, and find_reached_limit() has given it.
-  if (refusals.error.code == Code::kOverloaded) text = text.substr(0, text.find(';'));
+  // In a full swarm, find_reached_limit() gives the remedy that follows the semicolon.
+  if (refusals.error.code == Code::kOverloaded &&
+      diagnosis.context.swarm.ledger.capacity().is_short())
+    text = text.substr(0, text.find(';'));
   return fmt::format("{}{}: {}", to_text(refusals.error.code),
                      refusals.key.empty() ? "" : " on " + quoted_name(refusals.key), text);
 }

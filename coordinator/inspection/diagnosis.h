@@ -174,7 +174,8 @@ struct Backlog {
 [[nodiscard]] std::string shell_option(std::string_view flag, std::string_view value);
 // Rounded up, as in "12 s" or "5 min".
 [[nodiscard]] std::string time_left_text(std::int64_t millis);
-[[nodiscard]] std::string refusal_summary(const Activity::Refusals& refusals);
+[[nodiscard]] std::string refusal_summary(const Diagnosis& diagnosis,
+                                          const Activity::Refusals& refusals);
 // What follows "Task 'ID'". REQUIRES: it is in the queue.
 [[nodiscard]] std::string stage_text(const Diagnosis& diagnosis, std::string_view id);
 // A sentence with a leading space; empty if the task has not failed.

@@ -375,7 +375,7 @@ class WaitReport {
       if (refusals.last < since || !diagnosis_.may_see_refusals(agent)) continue;
       since = refusals.last;
       words = fmt::format(" {} was refused {} ago ({}).", quoted_name(agent.value()),
-                          age_text(since), refusal_summary(refusals));
+                          age_text(since), refusal_summary(diagnosis_, refusals));
     }
     return words;
   }

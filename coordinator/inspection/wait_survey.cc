@@ -340,7 +340,7 @@ class WaitSurvey {
         continue;
       define_request(kRefusal, entry.first.value(), {}, [&](WaitNode& node) {
         node.text = fmt::format("{} was refused {} times ({})", quoted_name(node.name),
-                                refusals.count, refusal_summary(refusals));
+                                refusals.count, refusal_summary(diagnosis_, refusals));
         node.moved = refusals.first;
         node.patience = diagnosis_.stall_millis();
         // Asking for a claim again and again is a way of waiting for it.

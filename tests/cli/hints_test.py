@@ -105,6 +105,15 @@ class Hints(program.Case):
         self.until(lambda: "'ada' was refused" in self.out("why"), "the refusal is shown")
         self.assertEqual(self.out("why").count("raise limits.state_bytes_max"), 1)
 
+    def test_why_keeps_a_remedy_that_no_finding_gives(self):
+        self.serve(config='[limits]\ndetached_bytes_max = "2MiB"\n')
+        self.out("task", "add", "waits")
+        self.out("state", "put", "k", input=bytes(1900 << 10))
+        self.attached_agent("ada").send(
+            {"op": "put", "key": "more", "value": "x" * (500 << 10), "detach": True})
+        self.until(lambda: "'ada' was refused" in self.out("why"), "the refusal is shown")
+        self.assertIn("are allowed; delete keys", self.out("why"))
+
     def test_refusals_use_the_words_of_the_command_line(self):
         self.serve("--memory", config='[[policy]]\nprefix = "first"\nstrategy = "fww"\n')
         version = self.out("state", "put", "first", "a").strip()
