@@ -154,22 +154,24 @@ std::int64_t Cron::next_local_after(std::int64_t local) const {
 }
 
 std::int64_t Cron::next_fixed_after(std::int64_t wall_millis, std::int64_t local) const {
-  local = std::max(local, to_local_time(zone_, wall_millis));
+  const TimeZone zone = TimeZone::find(zone_).value();
+  local = std::max(local, zone.to_local(wall_millis));
   std::optional<std::int64_t> due = wall_millis;
   while (*due <= wall_millis) {
     local = next_local_after(local);
-    due = from_local_time(zone_, local);
-    while (!due) due = from_local_time(zone_, local += kCronMinute);
+    due = zone.from_local(local);
+    while (!due) due = zone.from_local(local += kCronMinute);
   }
   return *due;
 }
 
 std::int64_t Cron::next_after(std::int64_t wall_millis, std::int64_t served_local) const {
   if (hours_.count() < 24) return next_fixed_after(wall_millis, served_local);
+  const TimeZone zone = TimeZone::find(zone_).value();
   for (std::int64_t from = wall_millis + 1;;) {
-    const std::int64_t offset = to_local_time(zone_, from) - from;
+    const std::int64_t offset = zone.to_local(from) - from;
     const std::int64_t due = next_local_after(from + offset - 1) - offset;
-    from = next_clock_change(zone_, from).value_or(INT64_MAX);
+    from = zone.next_change(from).value_or(INT64_MAX);
     if (due < from) return due;
   }
 }

@@ -171,7 +171,8 @@ std::int64_t Scheduler::Timer::wall_time_after(std::int64_t wall_millis) const {
 
 void Scheduler::Timer::mark_served(std::int64_t due_wall_millis) {
   period_start = due_wall_millis;
-  served_local = std::max<std::int64_t>(to_local_time(info.schedule.time_zone, due_wall_millis), 0);
+  served_local =
+      std::max<std::int64_t>(TimeZone::find(info.schedule.time_zone)->to_local(due_wall_millis), 0);
 }
 
 // Looks back twice as far each time, so that the work does not grow with the length of an outage.

@@ -15,8 +15,8 @@ bool is_periodic(const TimeWindow& window) {
   return period_of(window) != Duration();
 }
 
-bool lacks_zone(const TimeWindow& window) {
-  return !window.time_zone.empty() && !check_time_zone(window.time_zone);
+Result<TimeZone> zone_of(const TimeWindow& window) {
+  return window.time_zone.empty() ? TimeZone() : TimeZone::find(window.time_zone);
 }
 
 std::int64_t floor_remainder(std::int64_t time, Duration period) {
@@ -36,15 +36,12 @@ struct WindowPhase {
 };
 
 // The state depends only on what the window's clock shows. REQUIRES: is_periodic(window).
-WindowPhase phase_at(const TimeWindow& window, std::int64_t time) {
-  const auto on_clock = [&](std::int64_t moment) {
-    return window.time_zone.empty() ? moment : to_local_time(window.time_zone, moment);
-  };
+WindowPhase phase_at(const TimeWindow& window, const TimeZone& zone, std::int64_t time) {
   const bool whole_days = window.length == Duration();
   const Duration period = period_of(window);
   const Duration length = whole_days ? period : window.length;
-  const std::int64_t origin = whole_days || window.from == 0 ? 0 : on_clock(window.from);
-  const std::int64_t local = on_clock(time);
+  const std::int64_t origin = whole_days || window.from == 0 ? 0 : zone.to_local(window.from);
+  const std::int64_t local = zone.to_local(time);
   const std::int64_t elapsed = floor_remainder(local - origin, period);
   const bool open = elapsed < length.count() && is_chosen_day(window, local - elapsed);
   return {open, (open ? length : period).count() - elapsed};
@@ -53,10 +50,11 @@ WindowPhase phase_at(const TimeWindow& window, std::int64_t time) {
 std::int64_t next_edge(const TimeWindow& window, std::int64_t time) {
   if (time >= window_end(window)) return kNever;
   if (time < window.from) return window.from;
-  if (!is_periodic(window) || lacks_zone(window)) return window_end(window);
-  const std::int64_t edge = std::min(time + phase_at(window, time).remaining, window_end(window));
-  if (window.time_zone.empty()) return edge;
-  return std::min(edge, next_clock_change(window.time_zone, time).value_or(kNever));
+  if (!is_periodic(window)) return window_end(window);
+  const Result<TimeZone> zone = zone_of(window);
+  if (!zone) return window_end(window);
+  return std::min({time + phase_at(window, *zone, time).remaining, window_end(window),
+                   zone->next_change(time).value_or(kNever)});
 }
 
 }  // namespace
@@ -67,9 +65,10 @@ Duration period_of(const TimeWindow& window) {
 
 bool is_open(const Timetable& timetable, std::int64_t time, bool if_unknown) {
   return timetable.empty() || std::ranges::any_of(timetable, [=](const TimeWindow& window) {
-           return time >= window.from && time < window_end(window) &&
-                  (!is_periodic(window) ||
-                   (lacks_zone(window) ? if_unknown : phase_at(window, time).open));
+           if (time < window.from || time >= window_end(window)) return false;
+           if (!is_periodic(window)) return true;
+           const Result<TimeZone> zone = zone_of(window);
+           return zone ? phase_at(window, *zone, time).open : if_unknown;
          });
 }
 

@@ -6,7 +6,6 @@
 #include <map>
 
 #include <absl/strings/ascii.h>
-#include <absl/time/time.h>
 #include <fmt/format.h>
 
 #include "base/text.h"
@@ -37,25 +36,20 @@ std::map<std::string, std::string> list_zones() {
   return names;
 }
 
-std::optional<absl::TimeZone> find_zone(std::string_view name) {
-  if (name == "UTC") return absl::UTCTimeZone();
+}  // namespace
+
+Result<TimeZone> TimeZone::find(std::string_view name) {
+  TimeZone zone;
+  if (name == "UTC") return zone;
   // Never destroyed: other threads may outlive the start of the process's exit.
   static const auto& names = *new auto(list_zones());
   const auto found = names.find(lower_case(name));
-  absl::TimeZone zone;
-  if (found == names.end() || !absl::LoadTimeZone(found->second, &zone)) return std::nullopt;
-  return zone;
-}
-
-}  // namespace
-
-Status check_time_zone(std::string_view zone) {
-  if (find_zone(zone)) return {};
+  if (found != names.end() && absl::LoadTimeZone(found->second, &zone.rules_)) return zone;
   return failed(
       Code::kRejected,
       fmt::format("unknown time zone '{}'; use an IANA name such as Europe/Berlin or UTC. If it is "
                   "one, {} lacks it: install tzdata (tzdata-legacy for old names) and restart",
-                  printable(zone, 64), zone_folder().string()));
+                  printable(name, 64), zone_folder().string()));
 }
 
 const std::string& time_zone_version() {
@@ -67,24 +61,23 @@ const std::string& time_zone_version() {
   return version;
 }
 
-std::int64_t to_local_time(std::string_view zone, std::int64_t time) {
+std::int64_t TimeZone::to_local(std::int64_t time) const {
   const absl::Time moment = absl::FromUnixMillis(time);
-  const auto shown = find_zone(zone).value().At(moment);
+  const auto shown = rules_.At(moment);
   return absl::ToUnixMillis(absl::FromCivil(shown.cs, absl::UTCTimeZone()) + shown.subsecond);
 }
 
-std::optional<std::int64_t> from_local_time(std::string_view zone, std::int64_t local) {
+std::optional<std::int64_t> TimeZone::from_local(std::int64_t local) const {
   const auto shown = absl::UTCTimeZone().At(absl::FromUnixMillis(local));
-  const auto found = find_zone(zone).value().At(shown.cs);
+  const auto found = rules_.At(shown.cs);
   if (found.kind == absl::TimeZone::TimeInfo::SKIPPED) return std::nullopt;
   return absl::ToUnixMillis(found.pre + shown.subsecond);
 }
 
-std::optional<std::int64_t> next_clock_change(std::string_view zone, std::int64_t time) {
-  const absl::TimeZone rules = find_zone(zone).value();
+std::optional<std::int64_t> TimeZone::next_change(std::int64_t time) const {
   absl::TimeZone::CivilTransition change;
-  if (!rules.NextTransition(absl::FromUnixMillis(time), &change)) return std::nullopt;
-  return absl::ToUnixMillis(rules.At(change.to).trans);
+  if (!rules_.NextTransition(absl::FromUnixMillis(time), &change)) return std::nullopt;
+  return absl::ToUnixMillis(rules_.At(change.to).trans);
 }
 
 CivilTime to_civil_time(std::int64_t local) {

@@ -10,23 +10,33 @@
 #include <string>
 #include <string_view>
 
+#include <absl/time/time.h>
+
 #include "base/status.h"
 
 namespace waggle {
 
-// Ignores case. Fails with kRejected if the system lacks the zone. UTC needs no file. The functions
-// that take a zone require one that has passed.
-[[nodiscard]] Status check_time_zone(std::string_view zone);
+class TimeZone {
+ public:
+  TimeZone() = default;  // UTC
+  // Ignores case. Fails with kRejected if the system lacks the zone. UTC needs no file.
+  [[nodiscard]] static Result<TimeZone> find(std::string_view name);
+
+  [[nodiscard]] std::int64_t to_local(std::int64_t time) const;
+  // The first moment at which the clock shows that time. Empty if a clock change skips it.
+  [[nodiscard]] std::optional<std::int64_t> from_local(std::int64_t local) const;
+  // The first moment after `time` at which the zone's offset from UTC can change.
+  [[nodiscard]] std::optional<std::int64_t> next_change(std::int64_t time) const;
+
+ private:
+  absl::TimeZone rules_;
+};
+
+[[nodiscard]] inline Status check_time_zone(std::string_view name) {
+  return to_status(TimeZone::find(name));
+}
 // Of the database, such as 2026c, or "unknown".
 [[nodiscard]] const std::string& time_zone_version();
-
-[[nodiscard]] std::int64_t to_local_time(std::string_view zone, std::int64_t time);
-// The first moment at which the clock shows that time. Empty if a clock change skips it.
-[[nodiscard]] std::optional<std::int64_t> from_local_time(std::string_view zone,
-                                                          std::int64_t local);
-// The first moment after `time` at which the zone's offset from UTC can change.
-[[nodiscard]] std::optional<std::int64_t> next_clock_change(std::string_view zone,
-                                                            std::int64_t time);
 
 struct CivilTime {
   std::int64_t year = 0;

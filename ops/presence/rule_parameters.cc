@@ -42,7 +42,7 @@ Result<std::int64_t> window_time(const std::string& text, const std::string& zon
   for (const char* omitted : {"Z", ":00Z", "T00:00:00Z"}) {
     const Result<std::int64_t> local = parse_timestamp(text + omitted);
     if (!local) continue;
-    if (const auto time = from_local_time(zone, *local / 1'000)) return *time;
+    if (const auto time = TimeZone::find(zone)->from_local(*local / 1'000)) return *time;
     return wrong(fmt::format("{} does not exist in {}, because the clocks skip it", text, zone));
   }
   return std::unexpected(micros.error());
@@ -97,7 +97,7 @@ Result<presence::TimeWindow> time_window_from(const Json& object) {
   const Result<std::int64_t> until = window_bound(*given, "until");
   if (!until) return std::unexpected(until.error());
   // It would count as not given, so that periods start at local midnight.
-  if (*from == 0 && given->has("from") && !zone.empty() && to_local_time(zone, 0) != 0)
+  if (*from == 0 && given->has("from") && !zone.empty() && TimeZone::find(zone)->to_local(0) != 0)
     return wrong(R"(with "time_zone", "from" must be later than 1970-01-01T00:00:00Z)");
   presence::TimeWindow window{*from, *until, duration_from(*given, "every"),
                               duration_from(*given, "for"), zone};

@@ -45,9 +45,9 @@ constexpr Example kExamples[] = {
 std::vector<std::int64_t> scan(const Example& example, const char* zone, std::int64_t from,
                                std::int64_t to) {
   std::vector<std::int64_t> times;
-  std::int64_t reached = to_local_time(zone, from);
+  std::int64_t reached = TimeZone::find(zone)->to_local(from);
   for (std::int64_t time = from + kMinute; time <= to; time += kMinute) {
-    const std::int64_t local = to_local_time(zone, time);
+    const std::int64_t local = TimeZone::find(zone)->to_local(time);
     if (example.every_hour) reached = local - kMinute;
     bool due = false;
     while (reached < local) {
@@ -83,7 +83,7 @@ BOOST_AUTO_TEST_CASE(cron_agrees_with_a_scan_of_every_minute_around_clock_change
                            "Australia/Lord_Howe", "Pacific/Apia", "Asia/Kathmandu"})
     for (std::int64_t change : {kYear2011, kYear2011 + 11'000 * kDay})
       for (int count = 0; count < 3; ++count) {
-        change = next_clock_change(zone, change).value_or(change + 90 * kDay);
+        change = TimeZone::find(zone)->next_change(change).value_or(change + 90 * kDay);
         for (const Example& example : kExamples) compare_around(example, zone, change);
       }
 }

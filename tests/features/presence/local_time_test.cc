@@ -32,7 +32,8 @@ std::string edges(const TimeWindow& window, std::chrono::sys_days day) {
 }
 
 TimeWindow daily_in_berlin(Duration opens, Duration length) {
-  return {from_local_time(kBerlin, at(2020y / 1 / 1, opens)).value(), 0, 24h, length, kBerlin};
+  return {TimeZone::find(kBerlin)->from_local(at(2020y / 1 / 1, opens)).value(), 0, 24h, length,
+          kBerlin};
 }
 
 BOOST_AUTO_TEST_SUITE(local_time_test)

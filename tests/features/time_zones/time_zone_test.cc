@@ -25,13 +25,13 @@ BOOST_AUTO_TEST_CASE(a_local_time_leads_back_to_its_first_moment) {
                            "Australia/Lord_Howe", "Pacific/Apia"}) {
     // Files list changes until 2037 at most, and give a rule for later ones.
     for (std::optional<std::int64_t> change = 0;
-         (change = next_clock_change(zone, *change)) && *change < 2'500'000'000'000;) {
-      const std::int64_t before = to_local_time(zone, *change - 1);
-      const std::int64_t after = to_local_time(zone, *change);
-      BOOST_REQUIRE(from_local_time(zone, before) == *change - 1);
-      BOOST_REQUIRE(from_local_time(zone, after) ==
+         (change = TimeZone::find(zone)->next_change(*change)) && *change < 2'500'000'000'000;) {
+      const std::int64_t before = TimeZone::find(zone)->to_local(*change - 1);
+      const std::int64_t after = TimeZone::find(zone)->to_local(*change);
+      BOOST_REQUIRE(TimeZone::find(zone)->from_local(before) == *change - 1);
+      BOOST_REQUIRE(TimeZone::find(zone)->from_local(after) ==
                     *change - std::max<std::int64_t>(before + 1 - after, 0));
-      if (after > before + 1) BOOST_REQUIRE(!from_local_time(zone, after - 1));
+      if (after > before + 1) BOOST_REQUIRE(!TimeZone::find(zone)->from_local(after - 1));
     }
   }
 }
