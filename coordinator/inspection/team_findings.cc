@@ -10,6 +10,7 @@
 #include "base/json/document_fields.h"
 #include "coordinator/admission/dependencies.h"
 #include "coordinator/inspection/diagnosis.h"
+#include "features/time_zones/time_zone.h"
 #include "protocol/actor.h"
 #include "protocol/instance.h"
 
@@ -365,6 +366,13 @@ void find_blocked_rounds(Diagnosis& diagnosis) {
   }
   for (const auto& [scope, rounds] : failures)
     if (rounds.size() >= kFailuresInARow) report_failed_rounds(diagnosis, rounds);
+  for (const auto& [name, record] : context.swarm.schedules.records()) {
+    const Status zone = record.schedule ? check_time_zone(record.schedule->time_zone) : Status();
+    if (!zone && diagnosis.subject.empty() &&
+        diagnosis.may(Act::kRead, std::string(kScheduleKeys) + name))
+      diagnosis.add_fact(
+          fmt::format("Schedule {} is suspended: {}.", quoted_name(name), zone.error().text));
+  }
 }
 
 }  // namespace waggle::coord::inspection

@@ -151,6 +151,8 @@ Status ScheduleService::change(const std::string& name, const Op& op, ScheduleRe
         fmt::format(
             "schedule '{}' is in the coordinator's configuration; remove it there, or pause it",
             printable(name)));
+  if (Status known = is("resumed") ? check_time_zone(schedule->time_zone) : Status(); !known)
+    return known;
   if (removes) record = {};
   record.paused = is("paused");
   return {};

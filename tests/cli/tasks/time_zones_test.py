@@ -61,10 +61,10 @@ class TimeZones(program.Case):
         server = self.serve(env=self.env)
         self.assertIn("install tzdata", self.out("schedule", "ls"))
         self.assertIn("suspended or keep skipping: 1 of 1", self.waggle("health").stdout)
-        for command in "pause", "resume":
-            self.out("schedule", command, "s")
-            self.assertEqual([self.listed()[name] for name in ("last_outcome", "next_run", "runs")],
-                             ["suspended", None, 0])
+        self.assertRegex(self.waggle("why").stdout, "is suspended.*install tzdata")
+        self.assertIn("install tzdata", self.expect(1, "schedule", "resume", "s").stderr)
+        self.assertEqual([self.listed()[name] for name in ("last_outcome", "next_run", "runs")],
+                         ["suspended", None, 0])
         server.end()
 
         self.serve()
