@@ -46,22 +46,19 @@ std::string_view option_value(const ConninfoOptions& options, std::string_view k
   return {};
 }
 
-// libpq quotes what it cannot read, which may be part of a password. The quotation stays only if it
-// is a keyword that comes before any place where a password could start.
+// libpq ends its reason by quoting what it cannot read, which may be part of a password. So only a
+// keyword that the string has before its password stays.
 std::string without_password(std::string_view reason, std::string_view conninfo) {
-  const std::string lower = lower_case(conninfo);
-  std::size_t safe = lower.find('=', std::min(lower.find("pass"), lower.find("pwd")));
-  if (lower.find_first_of("@%") != std::string::npos) safe = std::min(safe, lower.find(':'));
-  const std::string before =
-      std::string(conninfo.substr(0, safe)) + (safe != std::string::npos ? "=" : "");
   reason = reason.substr(0, reason.find_last_not_of('\n') + 1);
-  std::size_t open = reason.find('"');
-  while (open != std::string_view::npos && reason.substr(open + 1).starts_with("=\" "))
-    open = reason.find('"', open + 3);  // as in: missing "=" after
+  constexpr std::string_view kMissing = R"(missing "=")";
+  const std::size_t open = reason.find('"', reason.starts_with(kMissing) ? kMissing.size() : 0);
   if (open == std::string_view::npos) return printable(reason);
-  const std::string quoted(reason.substr(open + 1, reason.rfind('"') - open - 1));
-  if (!quoted.contains(':') && before.contains(quoted + "=")) return printable(reason);
-  return fmt::format("{}\"...\"", reason.substr(0, open));
+  const std::string_view quoted = reason.substr(open + 1, reason.rfind('"') - open - 1);
+  const std::string lower = lower_case(conninfo);
+  const std::size_t secret = std::min({lower.find("pas"), lower.find("pwd"), lower.find(':')});
+  return conninfo.substr(0, secret).contains(fmt::format("{}=", quoted))
+             ? printable(reason)
+             : fmt::format(R"({}"...")", reason.substr(0, open));
 }
 
 std::unexpected<Error> server_error(const PgHandle& server, std::string_view problem) {
