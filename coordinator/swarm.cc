@@ -34,7 +34,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       key_writer(step, ledger, gate, conflicts, trees, ancestors, jobs),
       dry_runs(step, ledger, gate, presence),
       writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values, spent_offers),
-      committer(step, ledger, gate, conflicts, last_offers),
+      committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
       activity(step, ledger, claims.table(), tasks) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <vector>
 
 #include "base/hash.h"
 
@@ -78,6 +79,15 @@ MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value) {
   MergeState kept = *state;
   kept.shares.erase_if(share_is_gone);
   std::erase_if(kept.stamps, stamp_is_gone);
+  return share_state(std::move(kept));
+}
+
+MergeStatePtr after_deletion(const MergeStatePtr& state, const Value& value) {
+  if (!state || !is_counter(type_of(value))) return nullptr;
+  std::vector<MergeState::Shares::value_type> shares(state->shares.begin(), state->shares.end());
+  for (auto& [owner, share] : shares) share.refused = OfferedTotal::kDeleted;
+  MergeState kept;
+  kept.shares.merge(std::move(shares));
   return share_state(std::move(kept));
 }
 

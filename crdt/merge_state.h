@@ -37,7 +37,10 @@ using RunId = std::uint64_t;
 struct OfferedTotal {
   std::int64_t total = 0;
   RunId run = 0;      // the process that offered it
-  RunId refused = 0;  // a later process that offered less without saying why
+  RunId refused = 0;  // a later process that offered less without saying why, or kDeleted
+  // The counter was deleted since, so the total is no part of its sum and no later process is
+  // refused.
+  static constexpr RunId kDeleted = UINT64_MAX;
   friend bool operator==(const OfferedTotal&, const OfferedTotal&) = default;
 };
 
@@ -60,5 +63,7 @@ using MergeStatePtr = std::shared_ptr<const MergeState>;  // null means empty
 [[nodiscard]] MergeStatePtr share_state(MergeState state);
 // The part of `state` that still applies after an ordinary write produced `value`.
 [[nodiscard]] MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value);
+// What the tombstone of `value` keeps: a counter's shares, so that only later work counts.
+[[nodiscard]] MergeStatePtr after_deletion(const MergeStatePtr& state, const Value& value);
 
 }  // namespace waggle

@@ -50,6 +50,11 @@ inline constexpr std::array kValueTypes = {
     ValueType::kText,
 };
 
+[[nodiscard]] constexpr bool is_counter(ValueType type) {
+  return type == ValueType::kCounter || type == ValueType::kGrowCounter ||
+         type == ValueType::kResettableCounter || type == ValueType::kBoundedCounter;
+}
+
 // The name that policies, the program and texts use: "register", "counter", "set", ...
 [[nodiscard]] std::string_view to_text(ValueType type);
 [[nodiscard]] std::optional<ValueType> value_type_of(std::string_view text);

@@ -18,10 +18,7 @@ namespace {
 using CounterPaths = std::map<PathHash, PathHash>;
 
 void find_counters(const Value& value, PathHash path, CounterPaths& paths) {
-  const ValueType type = type_of(value);
-  if (type == ValueType::kCounter || type == ValueType::kGrowCounter ||
-      type == ValueType::kResettableCounter || type == ValueType::kBoundedCounter)
-    paths[path] = paths[fraction_path(path)] = path;
+  if (is_counter(type_of(value))) paths[path] = paths[fraction_path(path)] = path;
   if (const auto* map = std::get_if<Map>(&value))
     for (const auto& [id, field] : map->fields)
       find_counters(field.value->value, child_path(path, id.name), paths);

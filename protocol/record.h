@@ -129,6 +129,14 @@ struct Change {
 // Empty if there is no such entry.
 [[nodiscard]] std::string metadata_text(const Metadata& metadata, const char* name);
 
+// The metadata entry of a tombstone that a time to live has left.
+inline constexpr const char* kExpiredAfter = "expired_after_ms";
+// Nobody chose to remove such a value, so writing the key again conflicts with nothing.
+[[nodiscard]] inline bool has_expired(const Record* record) {
+  return record != nullptr && !record->live() && record->metadata.contains(kExpiredAfter) &&
+         record->writer.agent.value() == kCoordinatorName;
+}
+
 // True if a round has made an offer of this agent the record's value.
 [[nodiscard]] inline bool is_won_by(const Record& record, const AgentId& agent) {
   const auto winner = record.metadata.find(kOfferedBy);

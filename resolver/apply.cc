@@ -22,11 +22,6 @@ bool concurrent_with(const Author& author, const Record& record) {
   return record.version > author.seen && !author.own(record.writer);
 }
 
-bool has_expired(const Record* record) {
-  return record != nullptr && !record->live() && record->metadata.contains("expired_after_ms") &&
-         record->writer.agent.value() == kCoordinatorName;
-}
-
 // The entries of MergeState::stamps with the swarm's revision and the time at which a write last
 // repeated the value. They are part of the store format, and no field has these paths.
 constexpr PathHash kRepeatedAtPath = 1;
@@ -255,7 +250,6 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   // A writer that has seen nothing cannot have missed a deletion before its write.
   const bool knows_absence =
       entry.saw_absent && (base.online || (!author.seen && author.hlc > current->stamp()));
-  // An expiry is nobody's write, so writing the key again conflicts with nothing.
   const bool recreates = !current->live() && grows(entry.op) && !is_edit(entry.op) &&
                          (has_expired(current) || knows_absence);
   const bool appends = author.appends && register_in(current) == nullptr &&

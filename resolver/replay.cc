@@ -191,9 +191,12 @@ class Run {
     if (stands()) {
       current.value = committed_->typed_value;
       if (committed_->value) current.value = *committed_->value;
-      if (!current.value || type_of(*current.value) != type || !committed_->merge_state)
+      if (!current.value || type_of(*current.value) != type)
         return unknown(rule, std::string(kNotRetained));
       current.hlc = committed_->hlc;
+    }
+    if (committed_ != nullptr && (stands() || is_counter(type))) {
+      if (!committed_->merge_state) return unknown(rule, std::string(kNotRetained));
       current.merge_state = share_state(*committed_->merge_state);
     }
     std::vector<RoundInput> offers;

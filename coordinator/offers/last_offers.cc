@@ -39,6 +39,12 @@ void LastOffers::put(const Hash128& id, const LastOffer& last) {
   tables_.hasten();  // a restart must not make the report new
 }
 
+void LastOffers::put_standing(const Hash128& id, const LastOffer& last) {
+  const LastOffer* const before = find(id);
+  if (before == nullptr || before->content != last.content || (last.lost && !before->lost))
+    put(id, last);
+}
+
 void LastOffers::erase(const Hash128& id) {
   if (notes_.erase(id) > 0) tables_.erase(AuxTable::kLastOffers, encode_fields(LastOfferKey{id}));
 }

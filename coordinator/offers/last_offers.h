@@ -45,6 +45,8 @@ class LastOffers final : public SwarmService {
   // True once a missing note may have been evicted.
   [[nodiscard]] bool has_forgotten() const { return notes_.contains(kEvicted); }
   void put(const Hash128& id, const LastOffer& last);
+  // For an offer that stands after a vote. Its note changes only when it is first outvoted.
+  void put_standing(const Hash128& id, const LastOffer& last);
   void erase(const Hash128& id);
 
   void restore() override;

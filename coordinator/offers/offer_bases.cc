@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 
 #include "base/json/json_document.h"
 #include "resolver/three_way.h"
@@ -49,23 +50,10 @@ Base base_of(const BaseContext& context, const RoundInput& input) {
 bool knows(const Offer& offer, const Author& author, const Record& present) {
   if (present.version <= author.seen) return true;
   // Only a write that replaced the whole value tells its writer what the key holds.
-  // Nobody chose to remove a value that has expired, so an offer may bring it back.
   if (!present.live())
     return present.version <= offer.basis.absent_at || author.own(present.writer) ||
-           present.metadata.contains("expired_after_ms");
+           has_expired(&present);
   return register_in(&present) != nullptr && author.own(present.writer);
-}
-
-// An amendment decides an absent key again, although History has the reports that created it.
-RecordPtr previous_report(const BaseContext& context, const RoundInput& input) {
-  return input.is_report && register_in(context.present.get()) != nullptr
-             ? context.history.reported(context.key, input.agent)
-             : nullptr;
-}
-
-bool repeats_report(const BaseContext& context, const RoundInput& input) {
-  const RecordPtr previous = previous_report(context, input);
-  return previous && *register_in(previous.get()) == input.offer.value;
 }
 
 // Returns null if the ancestor is lost.
@@ -81,8 +69,7 @@ RecordPtr set_ancestor(const BaseContext& context, const Policy& policy, Base ba
                         base.author.seen < history.oldest_version(key, *present);
   if (is_ahead) base.offered = Base::Offered::kNo;
   RecordPtr ancestor = history.ancestor(key, present, base, [&]() -> RecordPtr {
-    if (!policy.uses(Strategy::kMerge) || !base.author.seen || is_ahead ||
-        repeats_report(context, input))
+    if (!policy.uses(Strategy::kMerge) || !base.author.seen || is_ahead || input.repeats)
       return nullptr;
     // An amendment cannot wait for the log, so the offer stands for the next round.
     if (context.is_amendment) input.kind = AnswerKind::kBehind;
@@ -117,15 +104,16 @@ RecordPtr before_first_report(const Register& reported) {
 void keep_only_changes(const BaseContext& context, const Policy& policy, const RecordPtr& ancestor,
                        RoundInput& input) {
   Register& reported = input.offer.value;
-  if (repeats_report(context, input)) {
+  const Register* const current = register_in(context.present.get());
+  if (input.repeats && current != nullptr) {
     input.earlier_offer = nullptr;
     input.offer.based_on = context.present->version;
-    if (register_of(context.present.get()) != reported) input.kind = AnswerKind::kBehind;
     return;
   }
-  RecordPtr previous = previous_report(context, input);
-  if (const Register* current = register_in(context.present.get());
-      !previous && input.follows_report && current != nullptr && *current != reported) {
+  // An amendment decides an absent key again, although History has the reports that created it.
+  RecordPtr previous =
+      current != nullptr ? context.history.reported(context.key, input.agent) : nullptr;
+  if (!previous && input.follows_report && current != nullptr && *current != reported) {
     input.lacks_previous = true;
     return;
   }
@@ -137,31 +125,41 @@ void keep_only_changes(const BaseContext& context, const Policy& policy, const R
     reported = *std::move(changed);
 }
 
-// Removes the plain fields that the previous report had too. Mergeable ones join without harm.
-void drop_unchanged_fields(Json& report, const Json& previous, const Map* map) {
+// Returns null for a plain field, which takes the last write.
+const Value* mergeable_field(const Map& map, const std::string& name) {
+  for (const ValueType type : kValueTypes)
+    if (const Field* field = map.fields.find(FieldId{name, type});
+        field != nullptr && type != ValueType::kRegister)
+      return &field->value->value;
+  return nullptr;
+}
+
+// Removes the elements and fields that the previous report had too, except for counter totals.
+// `value` is what the report joins, or null.
+void drop_unchanged(Json& report, const Json& previous, const Value* value) {
+  if (std::get_if<OrSet>(value) != nullptr && report.array() && previous.array()) {
+    std::set<std::string> earlier;
+    for (const Json& item : *previous.array()) earlier.insert(item.canonical());
+    std::erase_if(*report.array(),
+                  [&](const Json& item) { return earlier.contains(item.canonical()); });
+  }
   if (report.object() == nullptr) return;
-  const auto field = [map](const std::string& name, ValueType type) {
-    return map != nullptr ? map->fields.find(FieldId{name, type}) : nullptr;
-  };
+  const Map* const map = std::get_if<Map>(value);
   std::vector<std::string> unchanged;
   for (auto& [name, item] : *report.object()) {
     const Json* const earlier = previous.find(name);
-    const auto is_mergeable = [&](ValueType type) {
-      return type != ValueType::kRegister && type != ValueType::kMap &&
-             field(name, type) != nullptr;
-    };
-    if (earlier == nullptr || std::ranges::any_of(kValueTypes, is_mergeable)) continue;
-    const Field* const nested = field(name, ValueType::kMap);
-    if (item == *earlier && nested == nullptr)
+    const Value* const field = map != nullptr ? mergeable_field(*map, name) : nullptr;
+    if (earlier == nullptr || (field != nullptr && is_counter(type_of(*field)))) continue;
+    if (item == *earlier && std::get_if<Map>(field) == nullptr)
       unchanged.push_back(name);
     else
-      drop_unchanged_fields(item, *earlier,
-                            nested != nullptr ? std::get_if<Map>(&nested->value->value) : nullptr);
+      drop_unchanged(item, *earlier, field);
   }
   for (const std::string& name : unchanged) report.erase(name);
 }
 
-void keep_changed_fields(const BaseContext& context, const Map& map, RoundInput& input) {
+void keep_changed_parts(const BaseContext& context, RoundInput& input) {
+  if (!input.is_report || input.repeats || input.offer.basis.source == Source::kExplicit) return;
   const RecordPtr previous = context.history.reported(context.key, input.agent);
   if (!previous) {
     input.lacks_previous |= input.follows_report;
@@ -170,7 +168,7 @@ void keep_changed_fields(const BaseContext& context, const Map& map, RoundInput&
   Result<Json> report = parse_json_document(input.offer.value.bytes);
   const Result<Json> earlier = parse_json_document(register_in(previous.get())->bytes);
   if (!report || !earlier) return;
-  drop_unchanged_fields(*report, *earlier, &map);
+  drop_unchanged(*report, *earlier, &*context.present->value);
   input.offer.value.bytes = report->canonical();
 }
 
@@ -206,16 +204,15 @@ void stamp_reports(Hlc round_time, bool by_base, std::vector<RoundInput>& answer
   }
 }
 
-// True for a report that has not changed since before the key was written at that revision, or
-// since it was refused or parked. Vector clocks compare it by themselves.
+// True for a report that has not changed since before the key was written at that revision,
+// even if no round has weighed it. Vector clocks compare it by themselves.
 bool is_outdated_repeat(const RoundInput& input, Revision written, const BaseContext& context) {
   const Offer& offer = input.offer;
   const Record* const present = context.present.get();
   const bool has_clocks = !offer.hints.clock.empty() && register_in(present) != nullptr &&
                           present->merge_state && !present->merge_state->clock.empty();
   return offer.basis.since != Hlc{} && offer.basis.since < context.round_time &&
-         (offer.basis.since_head < written || repeats_report(context, input)) && !has_clocks &&
-         register_of(present) != offer.value;
+         offer.basis.since_head < written && !has_clocks && register_of(present) != offer.value;
 }
 
 // For a key without a record. A clear deletes every key. Any other forgotten deletion counts only
@@ -237,10 +234,11 @@ void resolve_offer_bases(const BaseContext& context, RoundQuestion& question) {
   const bool is_register = register_in(present) != nullptr;
   const bool by_base = orders_by_base(question);
   stamp_reports(context.round_time, by_base, question.answers);
+  const Value* const value = present != nullptr && present->live() ? &*present->value : nullptr;
+  if (value != nullptr && has_removable_parts(type_of(*value)))
+    for (RoundInput& input : question.answers) keep_changed_parts(context, input);
   // The other types join without regard to versions and timestamps.
-  const Map* const map =
-      present != nullptr && present->live() ? std::get_if<Map>(&*present->value) : nullptr;
-  if (present != nullptr && present->live() && !is_register && map == nullptr) return;
+  if (value != nullptr && !is_register && type_of(*value) != ValueType::kMap) return;
   const bool merges =
       is_register && (policy.uses(Strategy::kMerge) || policy.uses(Strategy::kManual));
   const bool merges_first = by_base && policy.strategy == Strategy::kMerge;
@@ -277,9 +275,6 @@ void resolve_offer_bases(const BaseContext& context, RoundQuestion& question) {
     else if (merges_first && input.is_report && offer.basis.source != Source::kExplicit &&
              (is_register || !offer.based_on))
       keep_only_changes(context, policy, ancestor, input);
-    else if (map != nullptr && input.is_report && !input.repeats &&
-             offer.basis.source != Source::kExplicit)
-      keep_changed_fields(context, *map, input);
   }
 }
 

@@ -23,6 +23,11 @@ struct BaseContext {
   bool is_amendment;
 };
 
+// True if a round needs an agent's previous report to tell which parts of the next one are new.
+[[nodiscard]] constexpr bool has_removable_parts(ValueType type) {
+  return type == ValueType::kMap || type == ValueType::kOrSet;
+}
+
 // Rewrites the offers of the question.
 //
 //  - `based_on` becomes the version that the author knew, counting its own writes and offers.
@@ -30,7 +35,8 @@ struct BaseContext {
 //  - `earlier_offer` is set if the ancestor is not a version in the history.
 //  - Reports are stamped by when they last changed, and one that abstains becomes kBehind.
 //  - Under `merge`, a report becomes its ancestor with the changes since the previous report. One
-//    for a map keeps only those changes. If the previous one is forgotten, `lacks_previous` is set.
+//    for a map or set keeps only those changes. If the previous one is forgotten, `lacks_previous`
+//    is set.
 //  - `may_predate_deletion` is set by the deletions that the swarm has forgotten.
 void resolve_offer_bases(const BaseContext& context, RoundQuestion& question);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "coordinator/offers/share_handover.h"
 #include "protocol/instance.h"
 
 namespace waggle {
@@ -10,14 +11,17 @@ namespace {
 using coord::LastOffer;
 using coord::LastOffers;
 
-// The other types join a repeated offer without any effect of their own.
-bool is_register_or_map(const RoundQuestion& question, const Offer& offer) {
+ValueType type_for(const RoundQuestion& question, const Offer& offer) {
   const Record* const present = question.present;
-  const ValueType type =
-      present != nullptr && present->live()
-          ? type_of(*present->value)
-          : question.policy->type.value_or(offer.hints.crdt.value_or(ValueType::kRegister));
-  return type == ValueType::kRegister || type == ValueType::kMap;
+  return present != nullptr && present->live()
+             ? type_of(*present->value)
+             : question.policy->type.value_or(offer.hints.crdt.value_or(ValueType::kRegister));
+}
+
+// True if no operation takes a joined offer out of the value again.
+bool only_grows(ValueType type) {
+  return type == ValueType::kMax || type == ValueType::kMin || type == ValueType::kGrowSet ||
+         type == ValueType::kRemoveWinsSet || type == ValueType::kOnceFlag;
 }
 
 // A later observation is a new report, and so is the same count by another process.
@@ -34,11 +38,14 @@ std::uint64_t report_hash(const RoundInput& input) {
   return bytes.hash().low;
 }
 
-// Nobody chose to remove a value that has expired, so a report may bring it back.
-bool has_expired(const RoundQuestion& question) {
-  const Record* const present = question.present;
-  return present == nullptr ? question.policy->live_millis.has_value()
-                            : !present->live() && present->metadata.contains("expired_after_ms");
+// A report may bring back a value that has expired.
+bool may_have_expired(const RoundQuestion& question) {
+  return question.present == nullptr ? question.policy->live_millis.has_value()
+                                     : has_expired(question.present);
+}
+
+bool is_live(const Record* record) {
+  return record != nullptr && record->live();
 }
 
 // True unless a round has written the record.
@@ -83,43 +90,51 @@ void count_as_seen(const RoundQuestion& question, const LastOffer& last, Offer& 
   // Under `merge`, its earlier offer stands in for that, if there is a history to keep it.
   const bool by_replica =
       !has_read && (strategy == Strategy::kVector || question.policy->history_kept() == 0);
-  if (by_replica
-          ? !is_edit(*present) || has_expired(question) || present->metadata.contains("settled")
-          : !last.lost || (!has_read && !present->live()))
+  if (by_replica ? !is_edit(*present) || may_have_expired(question) ||
+                       present->metadata.contains("settled")
+                 : !last.lost || (!has_read && !present->live()))
     return;
   offer.based_on = std::max(has_read ? offer.based_on : Revision(), last.seen);
   basis.absent_at = has_read ? basis.absent_at : Revision();
   basis.source = OfferBasis::Source::kReceived;
 }
 
-bool abstains(const RoundQuestion& question, const RoundInput& input, const LastOffer& last) {
+bool abstains(const RoundQuestion& question, const RoundInput& input, const TrackedOffer& one) {
+  const LastOffer& last = *one.repeats;
   const Record* const present = question.present;
   const bool is_written = present != nullptr ? present->version > last.seen : last.key_existed;
   if (!differs(question, input)) return false;
   if (!input.is_report) return is_written && last.lost;
-  if (has_expired(question)) return false;
-  if (question.policy->strategy == Strategy::kQuorum)
-    return last.overruled || (is_written && (present == nullptr || is_edit(*present)));
-  return is_written || register_in(present) != nullptr || present == nullptr || !present->live();
+  if (may_have_expired(question)) return false;
+  return !one.is_vote || last.overruled ||
+         (is_written && (present == nullptr || is_edit(*present)));
 }
 
 }  // namespace
 
 std::vector<TrackedOffer> recognize_repeats(const RepeatContext& context, RoundQuestion& question) {
   std::vector<TrackedOffer> tracked;
-  const bool is_vote = question.policy->strategy == Strategy::kQuorum;
   for (std::size_t i = 0; i < question.answers.size(); ++i) {
     RoundInput& input = question.answers[i];
+    const ValueType type = type_for(question, input.offer);
+    const bool is_vote =
+        question.policy->strategy == Strategy::kQuorum && type == ValueType::kRegister;
+    // While a counter exists, its shares say which totals are new.
     if (input.kind != AnswerKind::kOffer || !(input.is_report || is_vote) ||
-        !is_register_or_map(question, input.offer))
+        (is_counter(type) && is_live(question.present)))
       continue;
-    TrackedOffer& one = tracked.emplace_back(
-        TrackedOffer{i, LastOffers::id_of(context.key, input.agent, input.is_report),
-                     input.is_report ? report_hash(input) : input.offer.id().bits});
+    TrackedOffer one{i, LastOffers::id_of(context.key, input.agent, input.is_report),
+                     input.is_report ? report_hash(input) : input.offer.id().bits, is_vote};
     const LastOffer* last = note_before(context, one.id);
     if (last == nullptr && input.is_report && input.assigned_name)
       last = note_of_other_name(context, input.agent, one.content);
-    if (last != nullptr && last->content == one.content) one.repeats = *last;
+    if (last != nullptr && last->content == one.content)
+      one.repeats = *last;
+    else if (!is_live(question.present) && repeats_deleted_share(question.present, input))
+      one.repeats = LastOffer{one.content, context.round_time, {}, {}, false, true};
+    else if (is_counter(type))
+      continue;
+    tracked.push_back(one);
     // A report with a base is an ordinary offer.
     if (input.is_report && input.offer.basis.source == OfferBasis::Source::kExplicit) continue;
     input.repeats = one.repeats.has_value();
@@ -128,7 +143,8 @@ std::vector<TrackedOffer> recognize_repeats(const RepeatContext& context, RoundQ
     if (last != nullptr && !one.repeats) count_as_seen(question, *last, input.offer);
     input.lacks_previous = last == nullptr && context.notes.has_forgotten() &&
                            context.notes.find(one.id) == nullptr && question.present != nullptr &&
-                           differs(question, input);
+                           differs(question, input) && !one.repeats &&
+                           !(only_grows(type) && is_live(question.present));
   }
   return tracked;
 }
@@ -138,15 +154,16 @@ void leave_out_repeats(std::vector<TrackedOffer>& tracked, RoundQuestion& questi
   for (TrackedOffer& one : tracked) {
     RoundInput& input = question.answers[one.index];
     one.stamp = input.offer.hlc;
-    if (!input.repeats || input.kind != AnswerKind::kOffer) continue;
-    const LastOffer& last = *one.repeats;
-    if (abstains(question, input, last)) {
+    // The join of a mergeable type passes over repeats itself.
+    const bool joins = is_live(question.present) && register_in(question.present) == nullptr;
+    if (!input.repeats || input.kind != AnswerKind::kOffer || joins) continue;
+    if (abstains(question, input, one)) {
       input.kind = AnswerKind::kBehind;
       one.abstains = true;
-    } else if (input.is_report && !has_expired(question) &&
+    } else if (input.is_report && !may_have_expired(question) &&
                (register_in(question.present) == nullptr ||
                 (strategy != Strategy::kMerge && strategy != Strategy::kVector))) {
-      input.offer.hlc = last.stamp;
+      input.offer.hlc = one.repeats->stamp;
     }
   }
 }

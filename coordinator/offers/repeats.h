@@ -1,6 +1,6 @@
 #pragma once
 
-// Compares the reports for a register or a map, and the offers in a vote, with what earlier rounds
+// Compares the reports, and the offers in a vote, with what earlier rounds
 // have weighed (last_offers.h).
 //
 //  - An unchanged report is not weighed again, and keeps its first timestamp. In a vote it goes on
@@ -24,6 +24,7 @@ struct TrackedOffer {
   std::size_t index = 0;  // in the question
   Hash128 id;
   std::uint64_t content = 0;
+  bool is_vote = false;
   Hlc stamp = {};
   std::optional<coord::LastOffer> repeats = {};  // the note of the round that first weighed it
   bool abstains = false;

@@ -25,20 +25,39 @@ std::uint64_t retirement_number(const AgentId& name) {
 
 }  // namespace
 
+bool repeats_deleted_share(const Record* current, const RoundInput& input) {
+  if (current == nullptr || !current->merge_state || !input.is_report) return false;
+  const MergeState& state = *current->merge_state;
+  const auto share = state.shares.find({kRootPath, input.agent});
+  return share != state.shares.end() && share->second.refused == OfferedTotal::kDeleted &&
+         (share->second.run == input.run || input.offer.hints.total != TotalKind::kSinceStart) &&
+         parse_amount(input.offer.value.bytes) == state.share_of(kRootPath, input.agent);
+}
+
 RecordPtr hand_over_shares(const Record* current, const std::vector<RoundInput>& answers) {
-  if (current == nullptr || !current->live() || !current->merge_state) return nullptr;
+  if (current == nullptr || !current->merge_state) return nullptr;
   const MergeState::Shares& before = current->merge_state->shares;
+  const bool has_deleted = std::ranges::any_of(
+      before, [](const auto& one) { return one.second.refused == OfferedTotal::kDeleted; });
   std::map<AgentId, RunId> runs;
   std::map<RunId, AgentId> agents;
   for (const RoundInput& input : answers) {
-    if (input.kind != AnswerKind::kOffer || input.offer.hints.total != TotalKind::kSinceStart)
+    const bool counts_anew = input.offer.hints.total == TotalKind::kSinceStart;
+    if (input.kind != AnswerKind::kOffer || !(counts_anew || has_deleted)) continue;
+    const auto found = before.find({kRootPath, input.agent});
+    const OfferedTotal share = found != before.end() ? found->second : OfferedTotal{};
+    if (found != before.end() && share.run == input.run) continue;
+    if (!counts_anew &&
+        (share.refused != OfferedTotal::kDeleted || repeats_deleted_share(current, input)))
       continue;
-    const auto share = before.find({kRootPath, input.agent});
-    if (share != before.end() && share->second.run == input.run) continue;
     runs.emplace(input.agent, input.run);
     agents.emplace(input.run, input.agent);
   }
-  if (runs.empty()) return nullptr;
+  const auto changes_hands = [&](const auto& one) {
+    const auto own = agents.find(one.second.run);
+    return own != agents.end() ? own->second != one.first.second : runs.contains(one.first.second);
+  };
+  if (runs.empty() || std::ranges::none_of(before, changes_hands)) return nullptr;
 
   std::uint64_t last = 0;
   for (const auto& [id, share] : before) last = std::max(last, retirement_number(id.second));
@@ -53,7 +72,6 @@ RecordPtr hand_over_shares(const Record* current, const std::vector<RoundInput>&
       id.second = AgentId(fmt::format("~{}", number));
     }
   }
-  if (std::ranges::equal(shares, before)) return nullptr;
   std::erase_if(shares, [last](const auto& one) {
     const std::uint64_t number = retirement_number(one.first.second);
     return number != 0 && last - number >= kEarlierRunsKept;

@@ -58,11 +58,10 @@ bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, RoundId rou
   auto late = swarm.early_decisions.outcome_of(process.second, round, answer);
   if (!late) return false;
   if (late->stands && !refusal) {
-    const Hash128 note = coord::LastOffers::id_of(answer.key, process.second, /*is_report=*/false);
-    const coord::LastOffer* const before = swarm.last_offers.find(note);
-    if (id != Hlc{} && (before == nullptr || before->content != id.bits || !before->lost))
-      swarm.last_offers.put(
-          note, {id.bits, id, id, late->outcome.version, /*lost=*/true, /*key_existed=*/true});
+    if (id != Hlc{})
+      swarm.last_offers.put_standing(
+          coord::LastOffers::id_of(answer.key, process.second, /*is_report=*/false),
+          {id.bits, id, id, late->outcome.version, /*lost=*/true, /*key_existed=*/true});
     return false;
   }
   if (refusal) late->outcome = *refusal;

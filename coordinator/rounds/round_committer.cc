@@ -65,15 +65,6 @@ MergeState state_for_replay(const MergeState& state, const std::vector<ReceiptIn
   return kept;
 }
 
-// By agent.
-std::map<std::string_view, Reason> refusals_of(const Settlement& settlement, const Key& key) {
-  std::map<std::string_view, Reason> reasons;
-  if (const auto unused = settlement.unused.find(key); unused != settlement.unused.end())
-    for (const UnusedOffer& offer : unused->second)
-      reasons.emplace(offer.agent.value(), offer.reason);
-  return reasons;
-}
-
 }  // namespace
 
 Permit RoundCommitter::admit(Settlement& settlement) const {
@@ -307,7 +298,7 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
   if (!named.decided) return;
   const RecordPtr current = ledger_.find(weighed.key);
   if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;
-  const std::map<std::string_view, Reason> unused = refusals_of(settlement, weighed.key);
+  const std::map<std::string_view, Reason> unused = settlement.refusals_of(weighed.key);
   for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
     const RoundInput& input = weighed.inputs[i];
     if (input.kind != AnswerKind::kOffer || unused.contains(input.agent.value()) ||
@@ -326,82 +317,6 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
     if (may_miss_patch(weighed, input, kept.get())) set_next_write(*offered, kWriteBeforeHistory);
     ledger_.history().add_offer(weighed.key, input.offer, offered, weighed.before, step_.rows());
   }
-}
-
-void RoundCommitter::remember_repeats(const Round& round, const Settlement& settlement,
-                                      const Settlement::Named& named, bool is_amendment) {
-  if (named.tracked.empty() || !(named.decided || named.is_vote)) return;
-  const RecordPtr current = ledger_.find(named.key);
-  const Register* const value = register_in(current.get());
-  const std::map<std::string_view, Reason> unused = refusals_of(settlement, named.key);
-  const bool compares_fields = value != nullptr
-                                   ? step_.policy(named.key.value()).uses(Strategy::kMerge)
-                                   : current && current->live();
-  for (const TrackedOffer& one : named.tracked) {
-    const auto is_in = [&](const auto& indexes) {
-      return std::ranges::binary_search(indexes, one.index);
-    };
-    const auto& [member, entry] = named.words[one.index];
-    const AgentId& agent = round.asking.roster[member];
-    const Register& given = entry->answer->offer.value;
-    const LastOffer* const before = last_.find(one.id);
-    const auto refusal = unused.find(agent.value());
-    const bool is_refused = refusal != unused.end();
-    const bool took = value != nullptr && *value == given;
-    LastOffer note{one.content, round.asking.hlc,          one.stamp, ledger_.head(),
-                   false,       current && current->live()};
-    // A vote that still counts has seen this version, which may only renew the time to live.
-    const bool is_rewritten = named.is_vote && one.repeats && !one.abstains && current &&
-                              current->version > one.repeats->seen;
-    if (!entry->stamped_by_round) {
-      const bool stands = !named.decided || (named.by_silence && !took && !is_refused);
-      note.lost = named.by_silence;
-      if (one.abstains || !stands)
-        last_.erase(one.id);
-      else if (!one.repeats || (note.lost && !one.repeats->lost) || is_rewritten)
-        last_.put(one.id, note);
-      continue;
-    }
-    // An invalid report is refused in every round. One that found no room or came too late has yet
-    // to be weighed.
-    if ((is_refused && refusal->second != Reason::kNone && refusal->second != Reason::kBaseLost) ||
-        is_in(named.without_room) ||
-        (is_amendment &&
-         (is_in(named.left_out) || (before && before->round_time >= round.asking.hlc))))
-      continue;
-    if (compares_fields) keep_report(*current, named.key, agent, given);
-    if (one.repeats) {
-      LastOffer same = *one.repeats;
-      same.overruled |= named.is_vote && one.abstains;
-      if (is_rewritten) same.seen = note.seen;
-      if (before == nullptr || *before != same) last_.put(one.id, same);
-      continue;
-    }
-    note.lost =
-        is_refused || !(took || is_in(named.merged) || (current && is_won_by(*current, agent)));
-    // The agent has learnt nothing from a report that was not decided, and one that was refused
-    // must not count in a later vote.
-    if (is_in(named.parked) || is_in(named.left_out) || (is_refused && named.is_vote)) {
-      note.seen = before != nullptr ? before->seen : Revision();
-      note.lost = before != nullptr && before->lost;
-    }
-    if (round.asking.answers[member].assigned_name) {
-      if (before != nullptr) last_.erase(LastOffers::id_of_content(named.key, before->content));
-      last_.put(LastOffers::id_of_content(named.key, one.content), note);
-    }
-    last_.put(one.id, note);
-  }
-}
-
-void RoundCommitter::keep_report(const Record& current, const Key& key, const AgentId& agent,
-                                 const Register& value) {
-  const RecordPtr kept = ledger_.history().reported(key, agent);
-  if (kept && *register_in(kept.get()) == value) return;
-  const auto record = ledger_.new_record({}, {agent, {}, {}}, nullptr);
-  record->version = current.version;
-  record->value = value;
-  record->content = content_hash(value);
-  ledger_.history().set_reported(key, record, step_.rows());
 }
 
 bool RoundCommitter::may_miss_patch(const Settlement::Weighed& weighed, const RoundInput& input,

@@ -15,8 +15,8 @@ namespace waggle::coord {
 class RoundCommitter {
  public:
   RoundCommitter(StepContext& step, Ledger& ledger, const CommitGate& gate,
-                 ConflictService& conflicts, LastOffers& last)
-      : step_(step), ledger_(ledger), gate_(gate), conflicts_(conflicts), last_(last) {}
+                 ConflictService& conflicts)
+      : step_(step), ledger_(ledger), gate_(gate), conflicts_(conflicts) {}
 
   // Passes the decided values through the commit gate, and withholds those that it refuses. A round
   // has no fencing token, so claimed keys stay undecided and keep their offers.
@@ -37,14 +37,8 @@ class RoundCommitter {
   // Keeps the offers that a merge policy has used, as the ancestors of their authors' next ones.
   // Call it after the decision is committed.
   void remember_offers(const Settlement& settlement, const Settlement::Weighed& weighed);
-  // Notes the reports against which the next ones are compared, and the offers that keep standing.
-  // Call it after the decision is committed.
-  void remember_repeats(const Round& round, const Settlement& settlement,
-                        const Settlement::Named& named, bool is_amendment);
 
  private:
-  void keep_report(const Record& current, const Key& key, const AgentId& agent,
-                   const Register& value);
   // As for a put, an offer that builds on its agent's parked one replaces that side.
   [[nodiscard]] bool replace_side(const Key& key, const RoundInput& input,
                                   const std::optional<Register>& ancestor, ConflictSide side);
@@ -59,7 +53,6 @@ class RoundCommitter {
   Ledger& ledger_;
   const CommitGate& gate_;
   ConflictService& conflicts_;
-  LastOffers& last_;
 };
 
 }  // namespace waggle::coord

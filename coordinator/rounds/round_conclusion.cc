@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "coordinator/offers/offer_results.h"
 #include "coordinator/offers/skip_check.h"
+#include "coordinator/rounds/round_notes.h"
 #include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/round_service.h"
 #include "crdt/stub.h"
@@ -95,8 +96,8 @@ void RoundService::amend_round(DecidedRound& decided) {
       for (const RoundInput& input : weighed.inputs) left.merged.try_emplace(input.agent, input);
     swarm.committer.remember_offers(settlement, weighed);
   }
-  for (const Settlement::Named& named : settlement.named)
-    swarm.committer.remember_repeats(decided.round, settlement, named, /*is_amendment=*/true);
+  note_answers(
+      {step_, swarm.ledger, swarm.last_offers, decided.round, settlement, /*is_amendment=*/true});
   OfferResults results(swarm, decided.round, settlement, OfferResults::Kind::kAmendment);
   for (const Settlement::Named& named : settlement.named) results.add(named);
   results.send(step_);
@@ -330,8 +331,8 @@ bool RoundService::settle_slice(Round& round) {
   if (step_.writable()) {
     for (const Settlement::Weighed& weighed : settlement.weighed)
       swarm.committer.remember_offers(settlement, weighed);
-    for (const Settlement::Named& named : settlement.named)
-      swarm.committer.remember_repeats(round, settlement, named, /*is_amendment=*/false);
+    note_answers(
+        {step_, swarm.ledger, swarm.last_offers, round, settlement, /*is_amendment=*/false});
   }
   note_early_decision(swarm, round, settlement);
   if (round.result.interrupted)

@@ -111,6 +111,14 @@ std::size_t Settlement::index_of(const Key& key) const {
                                   named.begin());
 }
 
+std::map<std::string_view, Reason> Settlement::refusals_of(const Key& key) const {
+  std::map<std::string_view, Reason> reasons;
+  if (const auto offers = unused.find(key); offers != unused.end())
+    for (const UnusedOffer& offer : offers->second)
+      reasons.emplace(offer.agent.value(), offer.reason);
+  return reasons;
+}
+
 bool Settlement::includes_offers(const Named& key) const {
   return (key.skipped.total() > 0 || joined.contains(key.key)) && !unused.contains(key.key) &&
          key.decided && key.left_out.empty();
@@ -248,10 +256,9 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   if (handed_over) q.present = handed_over.get();
   RoundDecision decision = context.jobs != nullptr ? context.jobs->decide(key, q) : decide(q);
   // The rule makes the round store the shares' new names, even if no total has changed.
-  if (handed_over && decision.joined && decision.rule.empty())
+  if (handed_over && present->live() && decision.joined && decision.rule.empty())
     decision.rule = fmt::format("crdt({})", to_text(type_of(*present->value)));
-  named.is_vote = q.policy->strategy == Strategy::kQuorum;
-  named.by_silence = decision.by_silence && named.is_vote;
+  named.by_silence = decision.by_silence && q.policy->strategy == Strategy::kQuorum;
   if (named.by_silence) decision.text = standing_text(q);
   named.decided = decides_key(decision, *q.policy);
   named.merged = std::move(decision.merged);
@@ -276,10 +283,8 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   if (decision.winner) report.winner = q.answers[*decision.winner].agent;
   const std::size_t unused = settlement.unused.contains(key) ? settlement.unused[key].size() : 0;
   const Register* const current = register_in(present.get());
-  // A map's report that abstains has been joined before.
   const auto confirms = [&](const RoundInput& input) {
-    if (current == nullptr) return input.repeats;
-    return input.kind == AnswerKind::kOffer && *current == input.offer.value;
+    return input.kind == AnswerKind::kOffer && current != nullptr && *current == input.offer.value;
   };
   const bool confirmed =
       present && present->live() && !decision.park && (report.offers > unused || unused == 0) &&

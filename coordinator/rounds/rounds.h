@@ -104,7 +104,6 @@ struct Settlement {
     OfferCounts skipped = {};  // offers that the key's value already includes
     bool decided = true;       // otherwise the offers keep standing
     bool by_silence = false;   // see RoundDecision; the offers of other values keep standing
-    bool is_vote = false;
     std::vector<TrackedOffer> tracked = {};
     // Sorted indexes of `words`.
     std::vector<std::size_t> left_out = {};  // offers that are spent, and reports that are outdated
@@ -123,6 +122,8 @@ struct Settlement {
   bool refused = false;                // the commit gate has refused a value
 
   [[nodiscard]] std::size_t index_of(const Key& key) const;  // REQUIRES: it is in `named`
+  // Why the key's unused offers were refused, by agent.
+  [[nodiscard]] std::map<std::string_view, Reason> refusals_of(const Key& key) const;
   // True if the decided value includes every offer for the key.
   [[nodiscard]] bool includes_offers(const Named& key) const;
 };

@@ -69,7 +69,7 @@ void KeyExpiry::expire_batch() {
 RecordPtr KeyExpiry::tombstone(const Key& key, std::int64_t ttl_millis) const {
   const RecordPtr record = ledger_.find(key);
   auto gone = ledger_.new_record(record->hlc, step_.system_writer(), record.get());
-  add_metadata(gone->metadata, "expired_after_ms", fmt::to_string(ttl_millis));
+  add_metadata(gone->metadata, kExpiredAfter, fmt::to_string(ttl_millis));
   return gone;
 }
 

@@ -219,8 +219,7 @@ Ledger::Attribution Ledger::attribute(const Commit& made, const Change& change,
   if (logged == Logged::kAsPurge) return {.verb = "purge", .purge = true};
   Attribution by;
   if (made.round) by.verb = "sync";
-  if (!change.record->live() && change.record->metadata.contains("expired_after_ms"))
-    by.verb = "expire";
+  if (has_expired(change.record.get())) by.verb = "expire";
   if (logged == Logged::kForSession && cause_.session != nullptr)
     by.origin = &cause_.session->origin;
   if (!made.by.seq_through || cause_.mutation == nullptr) return by;

@@ -376,6 +376,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     record->metadata.erase(kSharesName);
   else if (!record->merge_state && item.current && record->live())
     record->merge_state = carry_over(item.current->merge_state, *record->value);
+  else if (!record->live() && item.current && item.current->live() && !is_purge(item.entry->op))
+    record->merge_state = after_deletion(item.current->merge_state, *item.current->value);
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
   if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);
   // If this put's context stops at an earlier patch, the next one's may leave out this put too.

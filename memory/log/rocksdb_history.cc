@@ -204,10 +204,7 @@ class VersionFinder {
 };
 
 bool can_have_shares(const Value& value) {
-  const ValueType type = type_of(value);
-  return type == ValueType::kCounter || type == ValueType::kGrowCounter ||
-         type == ValueType::kResettableCounter || type == ValueType::kBoundedCounter ||
-         type == ValueType::kMap;
+  return is_counter(type_of(value)) || type_of(value) == ValueType::kMap;
 }
 
 }  // namespace

@@ -50,7 +50,8 @@ TotalEffect effect_of_total(const RoundInput& input, const OfferedTotal* share, 
   if (kind == TotalKind::kSinceStart) return is_own ? TotalEffect::kReplaces : TotalEffect::kAdds;
   if (is_own) return TotalEffect::kReplaces;
   if (input.assigned_name) return TotalEffect::kNameless;
-  const bool is_new = kind == TotalKind::kSaved && input.run != 0 && share != nullptr;
+  const bool is_new = kind == TotalKind::kSaved && input.run != 0 && share != nullptr &&
+                      share->refused != OfferedTotal::kDeleted;
   // A count from 0 soon passes the share, so the refusal must last.
   return is_new && (is_lower || share->refused == input.run) ? TotalEffect::kAmbiguous
                                                              : TotalEffect::kReplaces;
@@ -72,7 +73,7 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
   if (type != ValueType::kCounter && type != ValueType::kGrowCounter) return std::nullopt;
   const Value* const value = current != nullptr && current->live() ? &*current->value : nullptr;
   Join join;
-  if (value != nullptr && current->merge_state) join.state = *current->merge_state;
+  join.state = state_to_join(type, current);
   MergeState::Shares& shares = join.state.shares;
   // Any other path holds the fraction of a share.
   if (!shares.empty() && std::prev(shares.end())->first.first != kRootPath) return std::nullopt;

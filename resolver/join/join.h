@@ -73,6 +73,8 @@ struct Join {
 // How a set stores an offered object. Receipts of version 0.2.0 and earlier need kAsText.
 enum class SetObjects : std::uint8_t { kAsObjects, kAsText };
 
+// The merge state from which a join starts. Of a tombstone's, only a counter's shares apply.
+[[nodiscard]] MergeState state_to_join(ValueType type, const Record* current);
 // Joins offers into a value of a mergeable type. `current` is null, a tombstone or of that type.
 // An offer is used whole or not at all. New dots get `revision`.
 [[nodiscard]] Join join_typed(ValueType type, const Record* current,

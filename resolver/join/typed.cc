@@ -20,11 +20,8 @@ namespace waggle {
 namespace {
 
 ValueType family_of(ValueType type) {
+  if (is_counter(type)) return ValueType::kCounter;
   switch (type) {
-    case ValueType::kGrowCounter:
-    case ValueType::kResettableCounter:
-    case ValueType::kBoundedCounter:
-      return ValueType::kCounter;
     case ValueType::kGrowSet:
     case ValueType::kRemoveWinsSet:
       return ValueType::kOrSet;
@@ -354,15 +351,27 @@ bool fits_type(ValueType named, ValueType type) {
   return named == type || named == family_of(type);
 }
 
+MergeState state_to_join(ValueType type, const Record* current) {
+  if (current == nullptr || !current->merge_state) return {};
+  if (current->live()) return *current->merge_state;
+  return is_counter(type) ? MergeState{current->merge_state->shares, {}, {}} : MergeState{};
+}
+
 Join join_typed(ValueType type, const Record* current, const std::vector<RoundInput>& inputs,
                 Revision revision, SetObjects objects) {
   Join join;
   if (current != nullptr) join.value = current->value;
-  if (join.value && current->merge_state) join.state = *current->merge_state;
+  join.state = state_to_join(type, current);
 
   std::vector<const RoundInput*> offers;
-  for (const RoundInput& input : inputs)
-    if (input.kind == AnswerKind::kOffer) offers.push_back(&input);
+  for (std::size_t i = 0; i < inputs.size(); ++i) {
+    if (inputs[i].kind != AnswerKind::kOffer) continue;
+    // Joining a report again could only undo a removal.
+    if (inputs[i].repeats && join.value)
+      join.repeated.push_back(i);
+    else
+      offers.push_back(&inputs[i]);
+  }
   // Newest first, so that a field is written at most once and a repeated round rewrites nothing.
   std::ranges::sort(offers, std::greater{}, [](const RoundInput* input) {
     return std::pair(input->offer.stamp(), std::string_view(input->agent.value()));

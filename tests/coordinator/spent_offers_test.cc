@@ -6,6 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "coordinator/offers/last_offers.h"
 #include "protocol/detached.h"
 #include "protocol/messages/updates.h"
 #include "tests/coordinator/bench_of_rounds.h"
@@ -192,6 +193,18 @@ BOOST_AUTO_TEST_CASE(only_a_small_round_broadcasts_its_outcomes) {
                (members == 10 ? 10U : 0U));
     BOOST_TEST((bench.to<OfferResult>("1") != nullptr) == (members == 200));
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_full_table_of_reports_forgets_the_oldest_and_says_so) {
+  coord::SideTables tables(SwarmId("s"), {});
+  coord::LastOffers notes(tables, 16);
+  const auto id = [](std::uint64_t n) { return coord::LastOffers::id_of_content(Key("k"), n); };
+  for (std::uint64_t n = 1; n <= 100; ++n) {
+    notes.put(id(n), {n, Hlc{n}, {}, {}});
+    BOOST_TEST(notes.has_forgotten() == (n > 16));
+  }
+  for (std::uint64_t n = 1; n <= 100; ++n)
+    if (n <= 84 || n > 90) BOOST_TEST((notes.find(id(n)) != nullptr) == (n > 90), n);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

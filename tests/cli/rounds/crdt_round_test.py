@@ -56,8 +56,9 @@ class Offers(RoundCase):
         self.assertEqual(self.value("n"), 1134)
         self.assert_receipts_replay()
         self.out("state", "rm", "n")
-        self.sync("n", 50, crdt="counter")
-        self.assertEqual(self.value("n"), 50)
+        self.sync("n", 53, crdt="counter")
+        self.assertEqual(self.value("n"), 3)
+        self.assert_receipts_replay()
 
     def test_each_type_joins_and_a_repeat_changes_nothing(self):
         for key, hints, values, expected in (

@@ -82,6 +82,37 @@ class Counts(RestartCase):
         self.kill(ada)
         self.assertEqual(self.count(self.reporter("ada"), 61), ("resolved", 103))
 
+    def test_a_deleted_counter_counts_only_later_work(self):
+        agents = {name: self.reporter(name) for name in ("ada", "bob", "eve")}
+        for name in agents:
+            self.see(name, "n", 5, crdt="counter", total="saved" if name == "eve" else "since_start")
+        self.sync("n")
+        self.out("state", "rm", "n")
+        self.kill(agents["eve"])
+        self.restart_coordinator(agents["ada"], agents["bob"])
+        self.reporter("eve")
+        self.sync("n")
+        self.expect(3, "state", "get", "n")
+        for name, total, expected in ("ada", 6, 1), ("bob", 7, 3), ("eve", 8, 6):
+            self.see(name, "n", total, crdt="counter",
+                     total="saved" if name == "eve" else "since_start")
+            self.sync("n")
+            self.assertEqual(self.value("n"), expected)
+        self.out("state", "rm", "n")
+        self.sync("n")
+        self.out("compact")
+        self.sync("n")
+        self.expect(3, "state", "get", "n")
+
+    def test_a_new_process_counts_whole_after_a_deletion(self):
+        for total in 50, 3, 70:
+            ada = self.reporter("ada")
+            self.assertEqual(self.count(ada, total), ("resolved", total))
+            receipts = self.json("receipt", "verify", "n")["receipts"]
+            self.assertEqual({one["result"] for one in receipts}, {"holds"})
+            self.out("state", "rm", "n")
+            self.kill(ada)
+
     def test_an_export_keeps_the_process_of_each_share(self):
         ada = self.reporter("ada")
         self.count(ada, 5, total="since_start")
@@ -204,6 +235,31 @@ class Reports(RestartCase):
         self.assertEqual((fields["a"], fields["b"]), (2, 5))
         self.assertEqual(self.out("state", "get", "map", "--field", "in", "--field", "d").strip(),
                          "2")
+
+    def test_a_report_does_not_add_a_removed_element_again(self):
+        robot = self.reporter("robot")
+        self.see("robot", "seen", ["a", "b"], crdt="set")
+        self.sync("seen")
+        self.out("state", "remove", "seen", "a")
+        self.restart_coordinator(robot)
+        for reported, expected in (("ab", "b"), ("abc", "bc"), ("bc", "bc"), ("abc", "abc")):
+            self.see("robot", "seen", list(reported), crdt="set")
+            self.sync("seen")
+            self.assertEqual(self.value("seen"), list(expected), reported)
+
+    def test_an_unchanged_report_leaves_a_flag_off_and_a_typed_key_deleted(self):
+        self.reporter("robot")
+        self.see("robot", "flag", True, crdt="flag")
+        self.sync("flag")
+        self.out("state", "off", "flag")
+        self.sync("flag")
+        self.assertIs(self.value("flag"), False)
+        for key, value in ("flag", True), ("max", 3), ("set", ["a"]):
+            self.see("robot", key, value, crdt=key)
+            self.sync(key)
+            self.out("state", "rm", key)
+            self.sync(key)
+            self.expect(3, "state", "get", key)
 
     def test_an_unchanged_report_keeps_a_map_alive(self):
         self.reporter("robot")

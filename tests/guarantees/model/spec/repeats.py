@@ -4,6 +4,7 @@ import itertools
 from dataclasses import dataclass, replace
 
 from ..keys import decides_early, kind_of
+from .strategies import repeats_deleted
 from .values import Seen, merge
 
 
@@ -50,9 +51,11 @@ def as_weighed(swarm, key, offer):
     compares_bases = kind.strategies[0] in ("merge", "vector")
     if note.value == offer.value:
         return offer if compares_bases else replace(offer, stamp=note.stamp)
-    if kind.type == "map":
+    if kind.type in ("map", "set"):
         if previous_report(swarm, key, offer) is None or current.value is None:
             return offer
+        if kind.type == "set":
+            return replace(offer, value=[one for one in offer.value if one not in note.value])
         return replace(offer, value={name: number for name, number in offer.value.items()
                                      if note.value.get(name) != number})
     member = swarm.members[offer.member]
@@ -74,12 +77,14 @@ def abstains(swarm, key, offer):
         return False
     if not offer.is_report:
         return offer.outvoted_at is not None and current.version > offer.outvoted_at
+    if kind.type == "counter":
+        return current.value is None and repeats_deleted(current.shares.get(offer.member), offer)
     if not note or note.value != offer.value:
         return False
     is_written = current.version > note.seen
     if kind.strategies[0] == "quorum":
         return note.overruled or (is_written and is_edit(current))
-    return is_written or kind.type == "register"
+    return True
 
 
 def fate(before, result, offer, ancestor, decision, superseded, used):
@@ -99,7 +104,7 @@ def fate(before, result, offer, ancestor, decision, superseded, used):
 
 def note_report(swarm, call, key, given, weighed, fate):
     kind, version = kind_of(key), swarm.current(key).version
-    if kind.type not in ("register", "map") or may_come_late(swarm, call, key):
+    if kind.type == "counter" or may_come_late(swarm, call, key):
         return
     before = swarm.notes.get((given.member, key))
     stamp = weighed.stamp if kind.type == "map" or "lww" in kind.strategies[1:] else ()

@@ -166,7 +166,8 @@ def abstains(swarm, key, offer):
 def lacks_previous(swarm, key, offer):
     """Whether a deletion has taken the report with which this one would be compared."""
     kind, note = kind_of(key), swarm.notes.get((offer.member, key))
-    return offer.is_report and note and (kind.type == "map" or kind.strategies[0] == "merge") and (
+    return offer.is_report and note and (
+        kind.type in ("map", "set") or kind.strategies[0] == "merge") and (
         previous_report(swarm, key, offer) is None
         and swarm.current(key).value not in (None, offer.value))
 

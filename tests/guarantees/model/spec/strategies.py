@@ -29,6 +29,7 @@ class Share:
     total: int
     run: int
     refused_run: int = None
+    deleted: bool = False
 
 
 @dataclass(frozen=True)
@@ -62,8 +63,13 @@ def voter(member, roster):
 
 def is_ambiguous(share, run, total, value):
     """Whether a new process offers less than its agent's share, or once did, without saying why."""
-    return bool(share) and total == "saved" and run != share.run and (
+    return bool(share) and not share.deleted and total == "saved" and run != share.run and (
         value < share.total or run == share.refused_run)
+
+
+def repeats_deleted(share, offer):
+    """Whether it reports the total that its agent had when the counter was deleted."""
+    return bool(share) and share.deleted and offer.is_report and offer.value == share.total
 
 
 def decide(key, question, choose):
@@ -116,7 +122,8 @@ def join_typed(type, current, offers, choose):
     for offer in latest_first(offers, choose) if type == "map" else offers:
         if type == "counter":
             share = shares.get(offer.member)
-            adds = not share or (offer.total == "since_start" and share.run != offer.run)
+            adds = not share or (share.run != offer.run and not repeats_deleted(share, offer) and (
+                offer.total == "since_start" or share.deleted))
             value = (value or 0) + offer.value - (0 if adds else share.total)
             shares = {**shares, offer.member: Share(offer.value, offer.run)}
         elif type in ("max", "min"):

@@ -112,7 +112,8 @@ class Swarm:
         record = replace(record, version=self.current(key).version + 1, step=self.now[0],
                          writer=writer.split("~")[0] or writer)
         if record.value is None:
-            record = replace(record, shares={})
+            record = replace(record, shares={name: replace(share, deleted=True)
+                                             for name, share in self.current(key).shares.items()})
         if anew or record.value is None or self.current(key).value is None:
             record = replace(record, origin=record.version)
         self.history[key].append(record)
