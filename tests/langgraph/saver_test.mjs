@@ -1,6 +1,7 @@
 // The TypeScript saver under real graphs: holds, sizes, pruning and faults.
 
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
@@ -123,6 +124,58 @@ scenario("ids are any text, and are listed newest first", async ({ open }) => {
     assert.equal((await saver.get({ configurable: { thread_id: id } })).channel_values.c, id);
   }
   assert.deepEqual(await listed(saver, { configurable: { thread_id: "t" } }), ids.reverse());
+});
+
+scenario("of runs that start from one checkpoint, one succeeds", async ({ open }) => {
+  const [savers, kept] = [[open(), open()], []];
+  // On a new thread, and on one that exists.
+  for (const turn of "ab") {
+    const [words, barrier] = [[0, 1, 2, 3].map((n) => turn + n), new EventEmitter()];
+    const node = async () => {
+      if (barrier.listenerCount("open") < 3) await once(barrier, "open");
+      else barrier.emit("open");
+    };
+    const say = (word, at) =>
+      oneStep(savers[at % 2], State, node).invoke(
+        { messages: [word] },
+        { ...CONFIG, durability: "exit" },
+      );
+    const runs = await Promise.allSettled(words.map(say));
+    assert.equal(runs.filter(({ reason }) => reason instanceof Conflict).length, 3);
+    kept.push(...words.filter((_, at) => runs[at].status === "fulfilled"));
+    assert.deepEqual((await oneStep(open()).getState(CONFIG)).values.messages, kept);
+  }
+});
+
+scenario("a run fails if another overtakes it, unless both are forks", async ({ open }) => {
+  const [saver, other, outside] = [open(), oneStep(open()), AsyncResource.bind((work) => work())];
+  const messages = async () => (await other.getState(CONFIG)).values.messages;
+  function run(config, meanwhile, ending) {
+    async function node() {
+      await outside(() => other.invoke({ messages: ["b"] }, meanwhile));
+      return ending === "interrupt" ? interrupt("?") : {};
+    }
+    const graph = oneStep(
+      saver,
+      State,
+      ending === "subgraph" ? oneStep(undefined, State, node) : node,
+    );
+    return graph.invoke({ messages: ["a"] }, { ...config, durability: "sync" });
+  }
+  const isExplained = (error) =>
+    error instanceof Conflict && /another run.*hold/.test(error.message);
+
+  await other.invoke({ messages: ["root"] }, CONFIG);
+  const root = (await other.getState(CONFIG)).config;
+  for (const ending of ["end", "interrupt", "subgraph"]) {
+    await assert.rejects(run(CONFIG, CONFIG, ending), isExplained);
+    assert.equal((await messages()).at(-1), "b");
+  }
+  await run(root, root);
+  assert.deepEqual(await messages(), ["root", "a"]);
+  await assert.rejects(run(CONFIG, root), isExplained);
+  assert.deepEqual(await messages(), ["root", "b"]);
+  await assert.rejects(run(root, CONFIG), isExplained);
 });
 
 scenario(
@@ -296,8 +349,9 @@ scenario("threads are listed, expire when idle, and are freed", async ({ open, k
 
 scenario("a run whose thread has expired saves its whole state or nothing", async ({ open }) => {
   const [saver, brief] = [open(), open({ threadTtl: 500 })];
+  let hasTtl = false;
   async function expire() {
-    await put(brief, "0", "starts the time to live, which a run may not have done yet");
+    if (!hasTtl) await put(brief, "0", "starts the time to live, which this run has not done");
     while (!(await saver.listThreads().next()).done) await sleep(100);
     return { messages: ["late"] };
   }
@@ -311,6 +365,7 @@ scenario("a run whose thread has expired saves its whole state or nothing", asyn
     const say = (graph) => graph.invoke({ messages: ["early"] }, { ...CONFIG, durability });
     await saver.deleteThread("t");
     await say(oneStep(saver, Deltas));
+    hasTtl = durability !== "exit";
     await assert.rejects(say(oneStep(brief, Deltas, expire)), isExplained);
     assert.deepEqual(await listed(saver, CONFIG), []);
   }

@@ -12,9 +12,10 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import Annotated, TypedDict
+from typing import Annotated, Any, TypedDict
 from unittest import mock
 
 from langgraph.checkpoint.memory import InMemorySaver
@@ -237,6 +238,81 @@ class GraphTest(SaverCase):
         self.assertEqual(graph.get_state(CONFIG).values["messages"], [*range(9)])
         for version in ("9", "x"):
             self.assertRaises(waggle.Rejected, self.saver.get_next_version, version, None)
+
+
+class ConcurrentRunsTest(SaverCase):
+    def say(self, word: object, config: Any = CONFIG) -> None:
+        """Repeats its run if the background saves of another overtake it."""
+        try:
+            one_step(self.opened()).invoke({"messages": [word]}, config)
+        except waggle.Conflict:
+            self.say(word, config)
+
+    def messages(self, config: Any = CONFIG) -> list[Any]:
+        return list(one_step(self.saver).get_state(config).values["messages"])
+
+    def elsewhere(self, *arguments: Any) -> None:
+        """Calls a function outside the context of the current run."""
+        contextvars.Context().run(*arguments)
+
+    def test_of_runs_that_start_from_one_checkpoint_one_succeeds(self) -> None:
+        def node(state: State) -> None:
+            barrier.wait(PATIENCE)
+
+        def say(saver: WaggleSaver, word: str) -> None:
+            one_step(saver, node).invoke({"messages": [word]}, CONFIG, durability="exit")
+
+        barrier, kept = threading.Barrier(4), []
+        for turn in "ab":  # on a new thread, and on one that exists
+            words = [f"{turn}{number}" for number in range(4)]
+            with ThreadPoolExecutor(4) as pool:
+                runs = [*map(functools.partial(pool.submit, say),
+                             [self.saver, self.opened()] * 2, words)]
+            self.assertCountEqual([type(run.exception()) for run in runs],
+                                  [type(None), *[waggle.Conflict] * 3])
+            kept += [word for word, run in zip(words, runs) if not run.exception()]
+            self.assertEqual(self.messages(), kept)
+
+    def test_a_run_that_another_has_overtaken_fails_and_can_be_repeated(self) -> None:
+        def node(state: State) -> State:
+            self.elsewhere(self.say, "second")
+            return {"messages": [interrupt("?") if ending == "interrupt" else "lost"]}
+
+        for durability, ending in itertools.product(("sync", "async", "exit"),
+                                                    ("end", "interrupt", "subgraph")):
+            graph = one_step(self.saver, one_step(None, node) if ending == "subgraph" else node)
+            self.saver.delete_thread("t")
+            with self.assertRaisesRegex(waggle.Conflict, "another run.*hold"):
+                graph.invoke({"messages": []}, CONFIG, durability=durability)
+            asyncio.run(one_step(self.saver).ainvoke({"messages": ["again"]}, CONFIG))
+            self.assertEqual(self.messages(), ["second", "again"])
+
+    def test_forks_overtake_other_runs_but_not_each_other(self) -> None:
+        def run(config: Any, meanwhile: Any) -> list[Any]:
+            graph = one_step(self.saver, lambda state: self.elsewhere(self.say, "b", meanwhile))
+            return list(graph.invoke({"messages": ["a"]}, config, durability="sync")["messages"])
+
+        self.say("root")
+        root = one_step(self.saver).get_state(CONFIG).config
+        self.say("left behind")
+        self.assertEqual(run(root, root), ["root", "a"])
+        self.assertEqual(self.messages(), ["root", "a"])
+        self.assertRaises(waggle.Conflict, run, CONFIG, root)
+        self.assertEqual(self.messages(), ["root", "b"])
+        self.assertRaises(waggle.Conflict, run, root, CONFIG)
+
+    def test_reads_and_sweeps_do_not_overtake_a_run(self) -> None:
+        def node(state: State) -> State:
+            self.elsewhere(self.messages)
+            self.out("state", "rm", "langgraph/data/t/generation")  # as a sweep does
+            return {"messages": ["answer"]}
+
+        self.out("keys", "group", "team.group", "--for", "langgraph/*", coordinator=False)
+        for keys in [], [self.directory / "team.group"]:
+            self.saver.delete_thread("t")
+            self.saver = self.opened(group_keys=keys)
+            one_step(self.saver, node).invoke({"messages": []}, CONFIG, durability="sync")
+            self.assertEqual(self.messages(), ["answer"])
 
 
 class HoldTest(SaverCase):
@@ -657,11 +733,12 @@ class CleanUpTest(SaverCase):
 
     def test_a_run_whose_thread_has_expired_saves_its_whole_state_or_nothing(self):
         def expire(state):
-            put(brief, "0", "starts the time to live, which a run may not have done yet")
+            if durability in (None, "exit"):
+                put(brief, "0", "starts the time to live, which this run has not done")
             self.until(lambda: not [*self.saver.list_threads()], "the expiry")
             return {"messages": ["late"]}
 
-        brief = self.opened(thread_ttl=0.5)
+        brief, durability = self.opened(thread_ttl=0.5), None
         graph = one_step(self.saver, expire)
         graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
         self.assertEqual(graph.get_state(CONFIG).values, {"messages": ["early", "late"]})

@@ -1,5 +1,6 @@
 """What a run needs to be resumed, kept in memory because its thread can expire during a node."""
 
+import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
@@ -34,6 +35,19 @@ class Journal:
         self._loss: Loss | None = None
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
+        self.writer = uuid.uuid4().hex  # each commit names it in the thread's key
+        self._start: int | None = None  # that key's version; None if it is not a graph's run
+
+    def begin(self, thread: "Thread", is_fork: bool) -> None:
+        """Call it before the first read. Forks are meant to diverge, so they are one writer."""
+        if self._start is None:
+            [self._start] = thread.connection.versions(thread.key)
+            if is_fork:
+                self.writer = "fork"
+
+    def is_overtaken(self, version: int, writer: str) -> bool:
+        """True if the thread's last commit is another writer's, and this run has not read it."""
+        return self._start not in (None, version) and writer != self.writer
 
     def add(self, entry: Entry) -> None:
         self._entries[entry] = None

@@ -16,7 +16,7 @@ from ..values import Reply
 from . import _keys
 from ._chunks import DamagedCheckpoint, Reference, chunk_hash, join, split, used_chunks
 from ._connection import (ATTEMPTS, GROUP_BYTES, GROUP_KEYS, Connection, despite_conflicts,
-                          stored_value)
+                          stored_value, version_of)
 from ._holds import Run
 from ._journal import Loss
 
@@ -38,6 +38,7 @@ class Known:
 
     version: int = 0  # 0 if nothing is known
     generation: int = 0
+    writer: str = ""  # of that version
     chunks: set[bytes] = field(default_factory=set)
     last_checkpoint: tuple[str, Record] | None = None  # with its key
     writing: threading.Lock = field(default_factory=threading.Lock)
@@ -131,7 +132,7 @@ class Thread:
             for attempts_left in reversed(range(ATTEMPTS)):
                 run.check()
                 try:
-                    if not known.version:
+                    if not known.version or run.journal.is_overtaken(known.version, known.writer):
                         self._survey(known)
                     return self._send(prepare(known), known)
                 except Conflict as error:
@@ -210,19 +211,28 @@ class Thread:
 
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
-        version, generation = self.connection.versions(self.key, self.generation_key)
+        stored = [*self.connection.read([self.key, self.generation_key])]
+        version, generation = map(version_of, stored)
+        run, writer = self._run_of(self.key), str(stored[0].get("value")).partition(":")[0]
+        if version and run.journal.is_overtaken(version, writer):
+            run.failure = Conflict(  # write() does not retry a run that has failed
+                f"thread '{self.name}' was written by another run or an update during this run; "
+                "run it again, and use hold() to make runs take turns")
+            raise run.failure
         if self.ttl:
             self._free_expired()
         if not version or not generation:
             entries = [self._touch(version),
                        {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
             if not version:
-                self._run_of(self.key).journal.mark_lost(self._why_absent)
+                run.journal.mark_lost(self._why_absent)
                 self.clear()
                 entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
             version = generation = self._commit(entries, {})["revision"]
+            writer = run.journal.writer
         known.chunks = {bytes.fromhex(key.rpartition("/")[2]) for key in self.own_keys("chunk/*")}
         known.version, known.generation, known.last_checkpoint = version, generation, None
+        known.writer = writer
 
     def _send(self, draft: Draft, known: Known) -> None:
         chunks = dict(draft.chunks)
@@ -250,10 +260,12 @@ class Thread:
         known.version = self.connection.detaching(lambda detach: self._commit(
             [self._touch(known.version), *({**one, "detach": detach} for one in entries)],
             {self.generation_key: known.generation}))["revision"]
+        known.writer = self._run_of(self.key).journal.writer
 
     def _touch(self, version: int) -> dict[str, Any]:
         """Each commit changes the thread's key, so a claim on that key fences them all."""
-        return {"op": "put", "key": self.key, "value": uuid.uuid4().hex, "if_version": version,
+        value = f"{self._run_of(self.key).journal.writer}:{uuid.uuid4().hex}"
+        return {"op": "put", "key": self.key, "value": value, "if_version": version,
                 "ttl": self.ttl}
 
     def _commit(self, entries: list[dict[str, Any]], depends_on: dict[str, int]) -> Reply:

@@ -105,6 +105,8 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
 
         self._holds.bind_run(self._thread(config).key, config)
         run = self._run(config)
+        if run.namespace == "":
+            run.journal.begin(self._thread(config), is_fork=bool(get_checkpoint_id(config)))
         result = self._read(config, read)
         # A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
         if not result and run.namespace and (config["configurable"].get("__pregel_resuming")

@@ -1,5 +1,7 @@
 // What a run needs to be resumed, kept in memory because its thread can expire during a node.
 
+import { randomUUID } from "node:crypto";
+
 import { NotFound } from "waggle-swarm";
 
 import { type Loaded, putCheckpoint, putWrites } from "./checkpoints.js";
@@ -25,11 +27,27 @@ interface Entry {
 
 /** The latest checkpoints of a run and its subgraphs, with their pending writes. */
 export class Journal {
+  /** Each commit names it in the thread's key. */
+  writer: string = randomUUID();
+  /** That key's version; undefined if it is not a graph's run. */
+  private start: number | undefined;
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];
   private loss: Loss | undefined;
   private hasLoaded = false;
   private wasLost = false;
+
+  /** Call it before the first read. Forks are meant to diverge, so they are one writer. */
+  async begin(thread: Thread, isFork: boolean): Promise<void> {
+    if (this.start !== undefined) return;
+    [this.start] = await thread.connection.versions(thread.key);
+    if (isFork) this.writer = "fork";
+  }
+
+  /** True if the thread's last commit is another writer's, and this run has not read it. */
+  isOvertaken(version: number, writer: string | undefined): boolean {
+    return this.start !== undefined && this.start !== version && writer !== this.writer;
+  }
 
   add(entry: Entry): void {
     const prefix = entry.namespace && `${entry.namespace}|`;

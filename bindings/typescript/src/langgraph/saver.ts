@@ -115,6 +115,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
     if (config.configurable?.thread_id === undefined) return undefined;
     this.holds.bindRun(this.thread(config).key, config);
     const { journal, namespace } = this.holds.runOf(this.thread(config).key, config);
+    if (namespace === "") await journal.begin(this.thread(config), !!getCheckpointId(config));
     const result = await this.read(config, async (found) => {
       const loaded = await found.load();
       if (loaded) journal.addLoaded(found.record, loaded);

@@ -6,7 +6,7 @@ import { Conflict, Denied, type Duration, type JsonObject, type KeyRecord } from
 
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
 import { type Fetch, join, split, toBase64 } from "./chunks.js";
-import { type Connection, ignoreNotFound } from "./connection.js";
+import { type Connection, ignoreNotFound, versionOf } from "./connection.js";
 import type { Run } from "./holds.js";
 import type { Loss } from "./journal.js";
 import { digest, ordered } from "./keys.js";
@@ -31,6 +31,8 @@ export interface Known {
   /** 0 if nothing is known. */
   version: number;
   generation: number;
+  /** Of that version. */
+  writer?: string;
   chunks: Set<string>;
   lastCheckpoint?: { key: string; record: CheckpointRecord };
   lastWrite: Promise<void>;
@@ -145,7 +147,8 @@ export class Thread {
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
         run.check();
         try {
-          if (!known.version) await this.survey(known);
+          if (!known.version || run.journal.isOvertaken(known.version, known.writer))
+            await this.survey(known);
           return await this.send(await prepare(known), known);
         } catch (error) {
           known.version = 0; // also so that the next write frees expired threads
@@ -242,22 +245,34 @@ export class Thread {
 
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
   private async survey(known: Partial<Known>): Promise<void> {
-    let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
+    const stored = await this.connection.read([this.key, this.generationKey]);
+    const run = this.runOf(this.key);
+    let [version = 0, generation] = stored.map(versionOf);
+    let [writer] = String(stored[0]!.value).split(":");
+    if (version && run.journal.isOvertaken(version, writer)) {
+      // write() does not retry a run that has failed.
+      run.failure = new Conflict(
+        `thread '${this.name}' was written by another run or an update during this run; run it ` +
+          "again, and use hold() to make runs take turns",
+      );
+      throw run.failure;
+    }
     if (this.ttl) await this.freeExpired();
     if (!version || !generation) {
       const entries = [this.touch(version)];
       entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
       if (!version) {
-        await this.runOf(this.key).journal.markLost(() => this.whyAbsent());
+        await run.journal.markLost(() => this.whyAbsent());
         await this.clear();
         entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
       }
       version = generation = await this.commit(entries);
+      writer = run.journal.writer;
     }
     const chunks = new Set<string>();
     for await (const key of this.ownKeys("chunk/*"))
       chunks.add(key.slice(key.lastIndexOf("/") + 1));
-    Object.assign(known, { version, generation, chunks, lastCheckpoint: undefined });
+    Object.assign(known, { version, generation, writer, chunks, lastCheckpoint: undefined });
   }
 
   private async send({ key, record, chunks, ifVersion }: Draft, known: Known): Promise<void> {
@@ -289,12 +304,14 @@ export class Thread {
     known.version = await this.connection.detaching(entries, (puts) =>
       this.commit([this.touch(known.version), ...puts], dependsOn),
     );
+    known.writer = this.runOf(this.key).journal.writer;
   }
 
   /** Each commit changes the thread's key, so a claim on that key fences them all. */
   private touch(version: number): JsonObject {
     const expiry: JsonObject = this.ttl ? { ttl: this.ttl } : {};
-    return { op: "put", key: this.key, value: randomUUID(), if_version: version, ...expiry };
+    const value = `${this.runOf(this.key).journal.writer}:${randomUUID()}`;
+    return { op: "put", key: this.key, value, if_version: version, ...expiry };
   }
 
   private async commit(entries: JsonObject[], dependsOn?: Record<string, number>): Promise<number> {
