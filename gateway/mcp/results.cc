@@ -95,7 +95,10 @@ Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json:
   if (has_large_value) shown.set("note", kLargeValueNote);
   if (refused) shown.set("text", advice_for_model(*call.operation, shown.text("text")));
   if (!refused && call.operation->lists_agents) shown.set("you", agent.value());
-  if (call.is_sessionless) add_token_advice(call, shown);
+  if (call.is_sessionless)
+    add_token_advice(call, shown);
+  else if (refused && shown.text("text").ends_with("another caller of this agent"))
+    shown.set("text", shown.text("text") + "; if your own earlier call got it, you still hold it");
   if (!notices.empty()) shown.set("notices", std::move(notices));
   return shown.json();
 }

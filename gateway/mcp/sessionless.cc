@@ -9,7 +9,6 @@
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "protocol/calls/claims.h"
-#include "runtime/io/random.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -28,17 +27,18 @@ void append_text(Arguments& object, const std::string& text) {
   object.set("text", object.has("text") ? object.text("text") + "; " + text : text);
 }
 
-// Any window's calls keep the agent alive, and with it the renewals for a window that has gone. So
-// by default, the claim of a window without a name lasts only as long as an idle agent does.
-void choose_renewal(Arguments& arguments, const Arguments& validated, const Client& client) {
-  if (is_given(arguments, "renew") || client.is_named || validated.has("caller")) {
-    arguments.set("renew", validated.flag("renew"));
-    arguments.set("ttl", validated.text("ttl"));
-    return;
-  }
-  const std::int64_t asked = is_given(arguments, "ttl") ? validated.millis("ttl") : 0;
+// Any window's calls keep the agent alive, so it would go on renewing for a window that has gone.
+// Unless the call has chosen to renew by itself, its claim lasts as long as an idle agent does.
+Status disable_renewal(Arguments& arguments, const Arguments& validated, const Client& client) {
+  const bool chosen = is_given(arguments, "renew");
+  if (chosen && validated.flag("renew"))
+    return wrong(
+        R"(without a session, the agent cannot renew a claim; omit "renew", and call claim_renew before the claim expires)");
+  const std::int64_t asked = chosen || is_given(arguments, "ttl") ? validated.millis("ttl") : 0;
+  const std::int64_t least = chosen ? 0 : client.sessionless_ttl->count;
   arguments.set("renew", false);
-  arguments.set("ttl", fmt::format("{}ms", std::max(asked, client.sessionless_ttl->count)));
+  arguments.set("ttl", fmt::format("{}ms", std::max(asked, least)));
+  return {};
 }
 
 }  // namespace
@@ -50,16 +50,11 @@ Status make_sessionless(ToolCall& call, const Request& request, const Client& cl
   if (is_for_holder(request) && !request.arguments.has("token"))
     return wrong(
         R"(pass the "token" that your claim returned; without a session, nothing else shows that you are the holder)");
-  const std::string caller = "caller-" + to_hex(random_seed());
   // A check of files would otherwise count every claim of the agent as the caller's.
   if (has_parameter(*call.operation, "token") && has_parameter(*call.operation, "agent") &&
       (!request.arguments.has("agent") || request.arguments.text("agent") == client.agent.value()))
-    arguments.set("agent", caller);
-  if (!call.takes_claim) return {};
-  // Two models can choose the same name, and a repeated claim would give both its token.
-  arguments.set("caller", caller);
-  choose_renewal(arguments, request.arguments, client);
-  return {};
+    arguments.set("agent", new_caller());
+  return call.takes_claim ? disable_renewal(arguments, request.arguments, client) : Status();
 }
 
 void add_token_advice(const ToolCall& call, Arguments& result) {
@@ -68,9 +63,8 @@ void add_token_advice(const ToolCall& call, Arguments& result) {
     append_text(result,
                 fmt::format(R"(pass "token" with every {}, renewal and release under this claim)",
                             is_given(call.arguments, "path") ? "guard_check" : "write, report"));
-    if (!call.arguments.flag("renew"))
-      append_text(result, fmt::format("it expires in {} unless you call claim_renew",
-                                      duration_text(call.arguments.millis("ttl"))));
+    append_text(result, fmt::format("it expires in {} unless you call claim_renew",
+                                    duration_text(call.arguments.millis("ttl"))));
   } else if (result.text("reason") == to_text(Reason::kClaimed) || result.has("blocked")) {
     append_text(
         result,

@@ -1,7 +1,7 @@
 #pragma once
 
-// Clients without a session share one agent and cannot be told apart. So each call is a caller of
-// its own, and only a claim's token shows that a call comes from its holder.
+// Clients without a session share one agent and cannot be told apart. So only a claim's token shows
+// that a call comes from its holder.
 
 #include <chrono>
 #include <utility>

@@ -12,6 +12,7 @@
 #include "ops/call_queue.h"
 #include "ops/op_fields.h"
 #include "protocol/calls/claims.h"
+#include "runtime/io/random.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -190,6 +191,10 @@ bool is_given(const Arguments& arguments, std::string_view name) {
   return arguments.has(name) && !arguments.find(name)->is_null();
 }
 
+std::string new_caller() {
+  return "caller-" + to_hex(random_seed());
+}
+
 Json ToolCall::json() const {
   Json call = arguments.json();
   call.set("op", operation->name);
@@ -215,6 +220,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   for (const Status& valid :
        {rename_synonym(call, "key", "keys"), rename_synonym(call, "output", "result")})
     if (!valid) return std::unexpected(valid.error());
+  if (has_parameter(**action, "caller")) call.arguments.erase("caller");
   unquote_lists(call);
   normalize_names(call.arguments, client.resolve_path);
   add_gateway_defaults(call);
@@ -230,6 +236,8 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
     return std::unexpected(valid.error());
   const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;
   call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
+  // Sub-agents share their client's connection, and two models can choose the same name.
+  if (call.takes_claim) call.arguments.set("caller", new_caller());
   if (call.takes_claim && client.resolve_path && !claim->pattern.starts_with('~')) {
     const std::string top = claim->pattern.substr(0, claim->pattern.find('/'));
     call.pattern_in_worktree = client.resolve_path(top).value_or(top) != top;

@@ -29,7 +29,6 @@ struct Client {
   PathResolver resolve_path{};
   // Set if it has no session: how long its agent lives without a call.
   std::optional<Millis> sessionless_ttl{};
-  bool is_named = false;  // by a bearer token or an id
 };
 
 // A position within a snapshot or a commit.
@@ -58,6 +57,8 @@ struct ToolCall {
 
 // Models send null for the options that they do not use.
 [[nodiscard]] bool is_given(const Arguments& arguments, std::string_view name);
+// A caller's name that no other call has.
+[[nodiscard]] std::string new_caller();
 // Validates the arguments and shortens waits so that the client does not time out first.
 [[nodiscard]] Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments,
                                               const Client& client);

@@ -22,14 +22,13 @@ std::vector<Tool> everyday_tools() {
   return {
       grouped("state_read", "Read shared state.",
               {"get(key|keys)", "list(glob?): if `more`, pass the last key as `after`"}),
-      grouped("state_write",
-              "Write shared state. `if_version` avoids overwriting another agent's change.",
-              {"put(key,value)", "patch(key,patch): JSON merge patch", "delete(key)",
-               "incr(key,amount?)", "add(key,elements): to a set", "remove(key,elements)",
-               "append(key,text|elements)",
-               "group(entries): atomic; each entry is a call with its `action`"}),
-      grouped("changes", "Follow what other agents write.",
-              {"changes(since?,prefix?,wait?): `since` is the last result's `to`"}),
+      grouped(
+          "state_write", "Write shared state. `if_version` avoids overwriting others' changes.",
+          {"put(key,value)", "patch(key,patch): JSON merge patch", "delete(key)",
+           "incr(key,amount?)", "add(key,elements): to a set", "remove(key,elements)",
+           "append(key,text|elements)", "group(entries): atomic; entries are calls with `action`"}),
+      grouped("changes", "Follow others' writes.",
+              {"changes(since?,prefix?,wait?): `since` is the last `to`"}),
       grouped("swarm", "Inspect the team.",
               {"agent_list()", "claim_list()", "why(subject?): what is stuck"}),
       grouped(
@@ -37,29 +36,28 @@ std::vector<Tool> everyday_tools() {
           "Lock files (`path`, from the repository root) or state keys (`pattern`). Both allow *.",
           {"claim(path|pattern,wait?)", "claim_renew(path|pattern|task_id,token)",
            "claim_release(path|pattern|task_id,token)", "claim_handover(path|pattern,token,to)"}),
-      grouped("task_read", "Read the task queue.",
+      grouped("task_read", "Read tasks.",
               {"task_list(all?,stage?,title?)", "task_show(task_id)",
-               "task_wait(task_id): get results"}),
-      grouped("task_write", "Add or work on tasks. Report each claimed task done or failed.",
+               "task_wait(task_id): for results"}),
+      grouped("task_write", "Add or do tasks. Report each claimed task done or failed.",
               {"task_add(title,body?,needs?,after?): needs capabilities, after task ids",
                "task_claim(can?,wait?): the next ready one", "task_done(task_id,token,result?)",
                "task_fail(task_id,token,why?,throttled?)", "task_retry(task_id)",
                "task_cancel(task_id)"}),
-      grouped("message", "Talk to other agents.",
+      grouped("message", "Talk to agents.",
               {"message_send(to|all|capability|reply_to,body)", "message_receive(wait?)",
                "message_ack(message_id): once handled",
                "agent_describe(role?,capabilities?,status?): yourself"}),
       grouped("proposal_read", "Read proposals.",
               {"proposal_list(all?)", "proposal_show(proposal_id)"}),
       grouped("proposal_write", "Decide by vote.",
-              {"propose(title,options?,open_for?): open for 30s by default",
-               "vote(proposal_id,vote): for, against, abstain or the options you accept; their "
+              {"propose(title,options?,open_for?): open 30s by default",
+               "vote(proposal_id,vote): for, against, abstain or the options you accept; "
                "order counts only with method runoff",
                "cancel(proposal_id)"}),
       grouped("sync", "Merge local values: each offers, one syncs.",
               {"offer(key,value,total?)", "withdraw(key)", "sync(keys|all)"}),
-      grouped("presence_read", "Find entities by position.",
-              {"presence_near(space,at?,radius?,k?)"}),
+      grouped("presence_read", "Find nearby entities.", {"presence_near(space,at?,radius?,k?)"}),
       grouped("presence_write", "Publish positions.",
               {"presence_set(space,entity,at)", "presence_remove(space,entity)"}),
   };
@@ -105,8 +103,7 @@ const Operation& result_read_operation() {
   using enum ParameterType;
   static const Operation kRow{
       .name = "result_read",
-      .summary =
-          "Continue a `shortened` result: its lists by `page`, or its whole JSON text by `offset`.",
+      .summary = "Continue a `shortened` result: lists by `page`, or all its JSON by `offset`.",
       .parameters = {Parameter{"result_id", kString, "", "From the field `shortened`"}.required(),
                      {"page", kPositive, "", "The `next_page` of the previous page"},
                      {"offset", kNatural, "", "The `next_offset` of the previous part"}}};
@@ -114,18 +111,19 @@ const Operation& result_read_operation() {
 }
 
 std::vector<Parameter> own_parameters(const Tool& tool) {
-  std::vector<Parameter> own{{"describe", ParameterType::kFlag, "", "Only show help"}};
+  std::vector<Parameter> own{{"describe", ParameterType::kFlag, "", "Help only"}};
   if (tool.is_generic) own.emplace_back("arguments", ParameterType::kDocument, "", "Of the action");
   return own;
 }
 
 std::vector<Parameter> action_parameters(const Operation& action) {
   std::vector<Parameter> parameters = action.parameters;
-  // A model cannot upload, so it has no stubs. Only a worker loop, which always releases its task,
-  // has a use for the last three.
+  // A model cannot upload, so it has no stubs. Each call is a caller of its own. Only a worker
+  // loop, which always releases its task, has a use for the last three.
   std::erase_if(parameters, [](const Parameter& one) {
-    return one.is_cli_only || one.name == "stub" || one.name == "keep_place" ||
-           one.name == "batch" || one.name == "ahead" || one.name == "survive_rejoin";
+    return one.is_cli_only || one.name == "stub" || one.name == "caller" ||
+           one.name == "keep_place" || one.name == "batch" || one.name == "ahead" ||
+           one.name == "survive_rejoin";
   });
   for (const Parameter& added : gateway_parameters(action)) {
     std::erase_if(parameters, [&](const Parameter& one) { return one.name == added.name; });

@@ -289,6 +289,25 @@ class McpTest(McpCase):
             {"action": "task_claim", "can": None}, {"action": "task_done", "task_id": "t"})]
         self.assertEqual([self.receive(call)["isError"] for call in calls], [False, False])
 
+    def test_only_one_call_gets_a_claim(self) -> None:
+        self.call("task_write", action="task_add", title="t", task_id="t")
+        for tool, arguments in [("claim", {"action": "claim", "pattern": "a/*"}),
+                                ("claim", {"action": "claim", "path": ["x", "y"]}),
+                                ("claim", {"action": "claim", "pattern": "b", "caller": "same"}),
+                                ("task_write", {"action": "task_claim", "task_id": "t"})]:
+            calls = [self.send("tools/call", name=tool, arguments=arguments) for _ in range(2)]
+            responses = [self.mcp.next_event(time.monotonic() + PATIENCE) for _ in calls]
+            first, second = (one["result"]["structuredContent"]
+                             for one in sorted(responses, key=lambda one: one["id"]))
+            self.assertEqual((first["ok"], second["code"]), (True, "conflict"), arguments)
+            self.assertIn("you still hold it", second["text"])
+        waiting = self.send("tools/call", name="claim",
+                            arguments={"action": "claim", "pattern": "b", "wait": 20})
+        self.assertTrue(self.call("state_write", action="put", key="b", value=1)["ok"])
+        self.out("claim", "release", "b", "--token", next(
+            one["token"] for one in self.json("claim", "ls")["claims"] if one["pattern"] == "b"))
+        self.assertTrue(self.receive(waiting)["structuredContent"]["granted"])
+
     def test_a_claim_on_keys_warns_if_files_may_be_meant(self):
         def warning(pattern):
             return self.call("claim", action="claim", pattern=pattern).get("warning")

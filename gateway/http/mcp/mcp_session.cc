@@ -65,12 +65,10 @@ mcp::Client McpSession::client() const {
   // With the stamp in the owner, long results from another stamp are not found.
   const CopyStamp stamp = member_->copy_stamp();
   const MemberOptions& options = member_->options();
-  return {member_->agent(),
-          member_->swarm(),
+  return {member_->agent(), member_->swarm(),
           fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view),
           std::bind_front(path_below, root_),
-          options.explicit_tokens ? std::optional(options.ttl) : std::nullopt,
-          member_->who() != nullptr || options.id != mcp::kDefaultAgent};
+          options.explicit_tokens ? std::optional(options.ttl) : std::nullopt};
 }
 
 void McpSession::initialize(const mcp::RpcRequest& request) {

@@ -185,6 +185,11 @@ class Anonymous(McpHttpCase):
         self.out("claim", "release", "k", "--token", token)
         self.out("claim", "take", "k", "--wait", "30s")
 
+    def test_only_one_call_of_a_session_gets_a_claim(self) -> None:
+        session = self.initialize()
+        self.assertEqual([self.tool(session, "claim", action="claim", pattern="k")["ok"]
+                          for _ in range(2)], [True, False])
+
     def test_a_lost_claim_is_noticed(self):
         session = self.initialize()
         token = self.tool(session, "claim", action="claim", pattern="k")["token"]
@@ -301,19 +306,20 @@ class WithoutSession(McpHttpCase):
             self.needs_token(token, "task_write", report, task_id=report)
         self.assertEqual(self.holders(), ["bob"])
 
-    def test_a_claim_is_renewed_for_a_named_window_or_on_request(self):
-        for pattern, way in enumerate([{"query": "?id=ada&ttl=5s"}, {"caller": "a"},
-                                       {"renew": "true"}]):
-            grant = self.act("claim", "claim", pattern=str(pattern), ttl="4s",
-                             **{"query": "?ttl=5s", **way})
-            self.assertNotIn("expires", grant["text"])
-        self.assertIn("in 5 s", self.act("claim", "claim", "?ttl=5s", pattern="last")["text"])
+    def test_the_claim_of_a_window_that_has_gone_expires(self) -> None:
+        def act(*action: str, **arguments: object) -> dict:
+            return self.act(*action, query="?id=ada&ttl=5s", **arguments)
 
-        def held():
-            self.act("state_read", "list", "?id=ada&ttl=5s")
-            return [one["pattern"] for one in self.act("swarm", "claim_list", "?ttl=5s")["claims"]]
+        def held() -> list[str]:
+            self.assertTrue(act("claim", "claim_renew", pattern="kept", token=token)["ok"])
+            return [one["pattern"] for one in act("swarm", "claim_list")["claims"]]
 
-        self.until(lambda: held() == ["0", "1", "2"], "the end of only the last claim")
+        token = act("claim", "claim", pattern="kept")["token"]
+        self.assertIn("in 5 s", act("claim", "claim", pattern="a", ttl="1s")["text"])
+        self.assertIn("in 5 s", act("claim", "claim", pattern="b", caller="b")["text"])
+        refusal = act("claim", "claim", pattern="c", renew="true")
+        self.assertEqual((refusal["code"], "claim_renew" in refusal["text"]), ("rejected", True))
+        self.until(lambda: held() == ["kept"], "the end of the claims that nobody renews")
 
     def test_other_clients_neither_renew_a_claim_nor_take_the_notice_of_its_end(self):
         def is_noticed():

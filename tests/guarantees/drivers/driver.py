@@ -10,6 +10,8 @@ class Driver:
 
     # Whether the front end remembers which versions the application has read.
     has_view = False
+    # Whether a caller can be recognized when it repeats a claim.
+    knows_callers = True
 
     def __init__(self, case, service, name, replica, durable, report=""):
         """A `durable` agent has a data directory, if its front end supports one.

@@ -2,7 +2,7 @@
 
 from services import CALL_TIMEOUT
 
-from .member import MemberDriver, with_caller
+from .member import MemberDriver
 
 TOOLS = {
     "get": "state_read", "list": "state_read",
@@ -25,6 +25,8 @@ INITIALIZED = {"jsonrpc": "2.0", "method": "notifications/initialized"}
 
 
 class McpDriver(MemberDriver):
+    knows_callers = False
+
     def launch(self, endpoint):
         process = self.case.start("mcp", "--id", self.name, "--coordinator", endpoint,
                                   "--timeout", CALL_TIMEOUT)
@@ -32,7 +34,7 @@ class McpDriver(MemberDriver):
         return process
 
     def encode(self, calls, caller):
-        return [tool_call(**with_caller(call, caller)) for call in calls]
+        return [tool_call(**call) for call in calls]
 
     def decode(self, event):
         return tool_result(event)

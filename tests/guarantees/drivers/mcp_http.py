@@ -10,6 +10,7 @@ ACCEPT = {"Accept": "application/json, text/event-stream"}
 
 
 class McpHttpDriver(HttpMemberDriver):
+    knows_callers = False
     _ids = itertools.count(1)
 
     def join(self, address):

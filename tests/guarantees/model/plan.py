@@ -61,6 +61,9 @@ def is_possible(setup, swarm, step):
             return False  # the read may count as received before or after the round
         if "if_unchanged" in call and any(one["op"] == "subscribe" for one in earlier):
             return False  # the subscription's values may not have arrived
+        if op == "claim" and actor.front_end in ("mcp", "mcp_http") and call["pattern"] in (
+                *member.claims, *(one["pattern"] for one in earlier if one["op"] == "claim")):
+            return False  # the model has one caller for each agent, and MCP one for each call
         earlier.append(call)
         if (op in EVENTS or "min_offers" in call or swarm.waiting) and len(step.calls) > 1:
             return False

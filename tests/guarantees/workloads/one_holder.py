@@ -39,6 +39,8 @@ class OneHolder(Workload):
         grant = session.claim("app/lock").require()
         with self._holding(worker, session, grant):
             think()
+            if not worker.driver.knows_callers:
+                return
             repeat = session.claim("app/lock").require()
             if repeat["token"] != grant["token"]:  # the first grant has expired
                 session.release(repeat)
