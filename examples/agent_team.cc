@@ -157,7 +157,8 @@ int lead(const std::string& directory) {
     for (const auto& [id, model] : kModels) draft.electorate.push_back(id);
     draft.labels = kModels;
     draft.writes = {{"plan/goal", "count", false, {}}};
-    return must(consensus.request_consensus(draft, "independent two thirds", 20s));
+    return must(
+        waggle::unchecked(consensus.request_consensus(draft, "independent two thirds", 20s)));
   };
   std::cout << "the four of model 'north' alone:   " << name_of(ask("").state) << std::endl;
   const waggle::ProposalView approved = ask(R"({"why":"so that we know"})");

@@ -36,8 +36,8 @@ int main() {
   const auto bob = join("bob");
 
   // One atomic group: all of it, or nothing. The result says which revision it made.
-  const auto written = must(checked(ada->commit(
-      waggle::WriteGroup().put("flower/1", "clover").incr("found", 1).add("scouts", "ada"), 30s)));
+  const auto written = must(ada->commit(
+      waggle::WriteGroup().put("flower/1", "clover").incr("found", 1).add("scouts", "ada"), 30s));
   std::cout << "ada wrote revision " << written.revision << " (" << waggle::name_of(written.level)
             << ")\n";
 
@@ -55,7 +55,7 @@ int main() {
   // Two opinions about one register, settled for everybody.
   must(ada->offer("nest", "hollow oak"));
   must(bob->offer("nest", "old barn"));
-  const auto round = must(checked(hive->synchronize_state("bees", "nest", 10s)));
+  const auto round = must(hive->synchronize_state("bees", "nest", 10s));
   const auto nest = must(ada->get("nest", round.head));
   std::cout << "the swarm moves to the " << nest.bytes << " (" << round.keys[0].winner
             << "'s offer, " << round.answered.size() << " of " << round.expected << " answered)\n";

@@ -59,10 +59,10 @@ int main(int argc, char** argv) {
     must(agents[1]->offer("nest", i < 3 ? "barn" : "oak"));
 
     const auto alarms =
-        must(hive->synchronize_state("bees", std::vector<std::string>{"alarm/level"}));
+        must(unchecked(hive->synchronize_state("bees", std::vector<std::string>{"alarm/level"})));
     tell(i, "alarms", alarms);
     all_settled = all_settled && alarms.settled();
-    if (i % 3 == 0) tell(i, "everything", must(hive->synchronize_swarm("bees")));
+    if (i % 3 == 0) tell(i, "everything", must(unchecked(hive->synchronize_swarm("bees"))));
     // From start to start, so that a long round does not move the rest.
     next += period;
     std::this_thread::sleep_until(next);

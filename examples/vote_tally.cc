@@ -70,7 +70,7 @@ int main() {
         for (std::int64_t voter = first; voter < first + kVotesEach; ++voter) {
           // Both or none: the turnout is the sum of the tally at any time.
           const auto vote = waggle::WriteGroup().incr("tally").field(choice(voter)).incr("turnout");
-          if (!checked(agent.commit(vote, 60s))) std::cerr << "a vote was refused\n";
+          if (!agent.commit(vote, 60s)) std::cerr << "a vote was refused\n";
         }
       });
     // A vote is a revision, so this waits for as many votes.

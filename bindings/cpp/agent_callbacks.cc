@@ -76,13 +76,19 @@ StateChange to_state_change(const StateChanged& changed) {
 
 void AgentDesk::dispatch(const Delivery& delivery) {
   if (const auto* changed = get_if<StateChanged>(&delivery)) {
-    if (events_.on_change) events_.on_change(to_state_change(*changed));
+    if (!events_.on_change) return;
+    const StateChange change = to_state_change(*changed);
+    if (hands_over_changes_) unloaded_.note({}, change.items);
+    events_.on_change(change);
   } else if (const auto* news = get_if<EphemeralChanged>(&delivery)) {
     if (events_.on_ephemeral) events_.on_ephemeral({to_items(news->changes)});
   } else if (const auto* stands = get_if<EphemeralSettled>(&delivery)) {
     if (events_.on_settled) events_.on_settled({{stands->request.value()}, to_result(*stands)});
   } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
-    if (events_.on_settled) events_.on_settled({{settled->request.value()}, to_result(*settled)});
+    if (!events_.on_settled) return;
+    const SettledWrite write{{settled->request.value()}, to_result(*settled)};
+    if (write.result.standing) unloaded_.note({}, *write.result.standing);
+    events_.on_settled(write);
   } else if (const auto* refused = get_if<CommandFailed>(&delivery)) {
     std::optional<SettledWrite> write;
     {
@@ -114,10 +120,10 @@ void AgentDesk::dispatch(const Delivery& delivery) {
                                .token = gained->token.value(),
                                .checkpoint = to_text_of(gained->checkpoint)});
   } else if (const auto* overruled = get_if<WriteOverruled>(&delivery)) {
-    if (events_.on_overruled)
-      events_.on_overruled({.version = overruled->version.value(),
-                            .rule = overruled->now->choice->rule,
-                            .now = to_item(overruled->key, overruled->now.get())});
+    if (!events_.on_overruled) return;
+    const StateItem now = to_item(overruled->key, overruled->now.get());
+    unloaded_.note({}, now);
+    events_.on_overruled({overruled->version.value(), overruled->now->choice->rule, now});
   } else if (const auto* watched = get_if<PresenceDelivery>(&delivery)) {
     if (events_.on_presence)
       for (const presence::WatchEvent& event : watched->response->events)

@@ -15,6 +15,7 @@
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
+#include "protocol/decision_keys.h"
 #include "protocol/shape.h"
 #include "protocol/work_keys.h"
 
@@ -285,8 +286,15 @@ void AgentDesk::answer(RequestId request, const Delivery& delivery) {
 void AgentDesk::settle(RequestId request, WriteResult result, OwnThrough write) {
   const Key key = find_write(request) ? open_.take(request).key : Key();
   if (result.ok() && is_task_key(key.value())) claims_.forget(key.value());
-  if (!result.ok() && (draining_ || !events_.on_settled) && !awaited_.contains(request))
-    warnings_->add_refusal(request, result.key.empty() ? key.value() : result.key, result, write);
+  const std::string& subject = result.key.empty() ? key.value() : result.key;
+  // A majority often decides a proposal before the other votes arrive.
+  const bool late_vote = subject.starts_with(kVoteKeys) && result.reason == "closed";
+  if (!result.ok() && !late_vote && (draining_ || !events_.on_settled) &&
+      !awaited_.contains(request)) {
+    warnings_->add_refusal(request, subject, result, write);
+    if (request) unreceived_.insert(request);
+    if (!request && !older_refusal_) older_refusal_ = result;
+  }
   if (!request) return;
   settled_.insert_or_assign(request, std::move(result));
   settled_order_.push_back(request);
@@ -296,6 +304,7 @@ void AgentDesk::settle(RequestId request, WriteResult result, OwnThrough write) 
   if (kept_.contains(oldest)) {
     settled_order_.push_back(oldest);  // its turn comes again
   } else {
+    if (unreceived_.erase(oldest) > 0 && !older_refusal_) older_refusal_ = settled_.at(oldest);
     settled_.erase(oldest);
   }
 }
@@ -418,14 +427,17 @@ Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline
   const Kept kept(*this, request);
   std::unique_lock lock(mutex_);
   warnings_->forget_refusal(request);
+  unreceived_.erase(request);
   const auto awaited = awaited_.insert(request);
   changed_.wait_until(lock, deadline, [&] {
     const auto* const write = find_write(request);
     return write == nullptr || stays_open(*write);
   });
   awaited_.erase(awaited);
-  if (const auto settled = settled_.find(request); settled != settled_.end())
-    return settled->second;
+  if (const auto settled = settled_.find(request); settled != settled_.end()) {
+    if (settled->second.standing) unloaded_.note({}, *settled->second.standing);
+    return checked(settled->second);
+  }
   if (!find_write(request))
     return failure(StatusCode::kNotFound,
                    "there is no such ticket, or its answer is no longer kept; use on_settled");
@@ -440,6 +452,14 @@ Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline
 // REQUIRES: the mutex is held.
 std::size_t AgentDesk::unanswered_writes() const {
   return open_.writes() + scheduler_.recovered_writes();
+}
+
+Expected<void> AgentDesk::check_refusals() {
+  const std::lock_guard lock(mutex_);
+  std::optional<WriteResult> first = std::exchange(older_refusal_, {});
+  if (!first && !unreceived_.empty()) first = settled_.at(*unreceived_.begin());
+  unreceived_.clear();
+  return first ? without_value(checked(*std::move(first))) : Expected<void>();
 }
 
 Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {

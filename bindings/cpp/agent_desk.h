@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -22,6 +23,7 @@
 
 #include "bindings/cpp/agent_warnings.h"
 #include "bindings/cpp/granted_claims.h"
+#include "bindings/cpp/large_values.h"
 #include "bindings/cpp/running_tasks.h"
 #include "bindings/cpp/scoped_watches.h"
 #include "ops/call_scheduler.h"
@@ -100,6 +102,8 @@ class AgentDesk {
   [[nodiscard]] Expected<void> wait_all_writes(Deadline deadline);
   // The same, as long as there may be a coordinator that answers. How many are open still.
   std::size_t wait_handed_over(Deadline deadline);
+  // Fails with the first refusal since the last call that reached neither wait() nor on_settled.
+  [[nodiscard]] Expected<void> check_refusals();
   [[nodiscard]] Expected<void> wait_attached(Deadline deadline);
   [[nodiscard]] Expected<void> wait_ended(Deadline deadline);
   [[nodiscard]] LinkStatus link() const;
@@ -107,6 +111,7 @@ class AgentDesk {
   [[nodiscard]] AgentWarnings& warnings() { return *warnings_; }
   [[nodiscard]] GrantedClaims& claims() { return claims_; }
   [[nodiscard]] ScopedWatches& watches() { return watches_; }
+  [[nodiscard]] UnloadedValues& unloaded() { return unloaded_; }
   // Runs `task` on the agent's thread and waits for it. In a callback, runs it directly.
   void run_as_callback(const std::function<void()>& task);
 
@@ -158,6 +163,7 @@ class AgentDesk {
   RunningTasks running_tasks_{[this](const std::string& text) { warn(text); }};
   GrantedClaims claims_;
   ScopedWatches watches_{*this};
+  UnloadedValues unloaded_;
   bool hands_over_changes_ = false;
   bool batches_ = false;  // in interval mode
 
@@ -166,6 +172,8 @@ class AgentDesk {
   Requests open_;
   std::map<RequestId, WriteResult> settled_;
   std::deque<RequestId> settled_order_;
+  std::set<RequestId> unreceived_;            // the refusals in settled_ that nobody has seen
+  std::optional<WriteResult> older_refusal_;  // the first such refusal that is not in settled_
   std::multiset<RequestId> kept_;
   std::multiset<RequestId> awaited_;           // their outcomes are certain to reach a caller
   std::map<RequestId, std::string> releases_;  // unanswered, with their patterns

@@ -14,10 +14,10 @@ namespace waggle {
 
 Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least,
                                     std::chrono::milliseconds timeout) {
-  return transformed(get_for_field(key, {}, at_least, timeout), [&](StateItem&& item) {
-    return parts_->unloaded.load(
-        {}, std::move(item), [&](std::ostream& out) { return get_stream(key, out, 0, timeout); });
-  });
+  return parts_->desk->unloaded().load({}, get_for_field(key, {}, at_least, timeout),
+                                       [&](const std::string& name, std::ostream& out) {
+                                         return get_stream(name, out, 0, timeout);
+                                       });
 }
 
 // Returns the whole value, but only the field counts as received.
@@ -52,7 +52,7 @@ Expected<StateItem> SwarmAgent::get_stream(std::string_view key, std::ostream& o
                          Key(key), version, stub, attempts.watch(sink), bounded(timeout).count());
                    });
     if (copied) {
-      parts_->unloaded.forget({}, copied->key);
+      parts_->desk->unloaded().note({}, *copied, /*loaded=*/true);
       return *std::move(copied);
     }
     if (!attempts.may_repeat(copied.error()) || !catch_up(timeout)) return failure_of(copied);
@@ -72,11 +72,18 @@ Expected<ItemList> SwarmAgent::list(std::string_view pattern, const ListOptions&
   read->keys_only = options.keys_only;
   read->at_least = Revision(options.at_least);
   read->timeout_millis = bounded(options.timeout).count();
-  const auto done = parts_->ask_for<ReadDone>(*std::move(read), "list()");
-  if (!done) return std::unexpected(done.error());
-  ItemList listed{to_version(done->at), done->pending, to_items(done->changes)};
-  for (StateItem& item : listed.items) item.exists = true;  // also without its record
-  return listed;
+  const auto list_stubs = [&] {
+    return transformed(parts_->ask_for<ReadDone>(*read, "list()"), [](const ReadDone& done) {
+      ItemList listed{to_version(done.at), done.pending, to_items(done.changes)};
+      for (StateItem& item : listed.items) item.exists = true;  // also without its record
+      return listed;
+    });
+  };
+  if (options.keys_only) return list_stubs();
+  return parts_->desk->unloaded().list({}, options.stubs_only, list_stubs,
+                                       [&](const std::string& key, std::ostream& out) {
+                                         return get_stream(key, out, 0, options.timeout);
+                                       });
 }
 
 Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {

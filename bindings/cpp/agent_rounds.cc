@@ -30,7 +30,7 @@ Expected<void> SwarmAgent::withdraw(std::string_view key) {
 Expected<SyncResult> SwarmAgent::Parts::synchronize(SyncCommand command, std::string_view what) {
   const Expected<Delivery> answer = ask(std::move(command), what);
   if (!answer) return std::unexpected(answer.error());
-  return to_result(get_as<SyncDone>(*answer).report);
+  return checked(to_result(get_as<SyncDone>(*answer).report));
 }
 
 // NOLINTBEGIN(performance-unnecessary-value-param): the signatures are public

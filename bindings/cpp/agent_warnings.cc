@@ -11,7 +11,6 @@
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/stop_timer.h"
 #include "protocol/calls/link.h"
-#include "protocol/decision_keys.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"
 
@@ -89,8 +88,6 @@ void AgentWarnings::add(Topic topic, const std::string& text) {
 
 void AgentWarnings::add_refusal(RequestId request, const std::string& key,
                                 const WriteResult& result, OwnThrough write) {
-  // A majority often decides a proposal before the other votes arrive.
-  if (key.starts_with(kVoteKeys) && result.reason == "closed") return;
   const std::string text =
       fmt::format("{} write{} was not applied: {}: {}", request ? "a" : "an earlier",
                   key.empty() ? "" : " to '" + key + "'", name_of(result.code),

@@ -25,6 +25,7 @@ Result<std::vector<Entry>> entries_made(
   const auto made = call_application([&] { return make(item); });
   if (!made) return failed(Code::kRejected, "the update callback threw: " + made.error().text);
   const Expected<WriteGroup>& group = *made;
+  if (group && item.stub && replaces_with_put(*group, item.key)) return value_not_loaded(item.key);
   if (group) return entries_of(*group, /*store=*/nullptr);  // unused in a callback
   return failed(static_cast<Code>(group.error().code), group.error().text);
 }
@@ -38,7 +39,7 @@ Result<WriteCommand> SwarmAgent::Parts::prepare_write(const WriteGroup& group) {
     return runtime->store_value(key, std::move(source), kUploadSilence.count());
   });
   if (!entries) return std::unexpected(std::move(entries.error()));
-  if (Status safe = unloaded.admit({}, group); !safe)
+  if (Status safe = desk->unloaded().admit({}, group); !safe)
     return std::unexpected(std::move(safe.error()));
   return WriteCommand{.request = {}, .entries = *std::move(entries), .start = std::move(start)};
 }
@@ -171,8 +172,8 @@ Expected<WriteResult> SwarmAgent::Parts::commit(const WriteGroup& group,
   for (const auto end = deadline_after(timeout);;) {
     const auto next = stop.stop_possible() ? std::min(end, deadline_after(kStopPoll)) : end;
     Expected<WriteResult> result = desk->wait_write(request, next);
-    if (result || result.error().code != StatusCode::kTimeout || next == end ||
-        stop.stop_requested())
+    if (result || result.error().write || result.error().code != StatusCode::kTimeout ||
+        next == end || stop.stop_requested())
       return result;
   }
 }
@@ -180,7 +181,8 @@ Expected<WriteResult> SwarmAgent::Parts::commit(const WriteGroup& group,
 Expected<void> SwarmAgent::flush(std::chrono::milliseconds timeout) {
   if (Expected<void> may = may_block("flush()"); !may) return may;
   parts_->send_waiting_writes();
-  return parts_->desk->wait_all_writes(deadline_after(timeout));
+  const Expected<void> answered = parts_->desk->wait_all_writes(deadline_after(timeout));
+  return answered ? parts_->desk->check_refusals() : answered;
 }
 
 Expected<std::vector<KeptWrite>> SwarmAgent::refused_writes() {

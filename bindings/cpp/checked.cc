@@ -1,7 +1,9 @@
-// Turns refused writes and unsuccessful rounds into failures.
+// Turns refused writes and unsuccessful rounds into failures, and back.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <waggle/consensus.h>
+#include <waggle/realtime_types.h>
 #include <waggle/types.h>
 
 #include "bindings/cpp/convert.h"
@@ -25,11 +27,31 @@ StatusCode status_of_round(SyncOutcome outcome) {
   }
 }
 
+template <typename T>
+Expected<T> answer_in(Expected<T> result, std::shared_ptr<const T> Failure::* refusal) {
+  if (!result && result.error().*refusal) return *(result.error().*refusal);
+  return result;
+}
+
 }  // namespace
 
+Expected<WriteResult> unchecked(Expected<WriteResult> write) {
+  return answer_in(std::move(write), &Failure::write);
+}
+Expected<SyncResult> unchecked(Expected<SyncResult> round) {
+  return answer_in(std::move(round), &Failure::round);
+}
+Expected<ProposalView> unchecked(Expected<ProposalView> proposal) {
+  return answer_in(std::move(proposal), &Failure::proposal);
+}
+Expected<realtime::Answer> unchecked(Expected<realtime::Answer> update) {
+  return answer_in(std::move(update), &Failure::update);
+}
+
 Expected<WriteResult> checked(Expected<WriteResult> write) {
-  if (write && !write->ok()) return failure(write->code, write->text);
-  return write;
+  if (!write || write->ok()) return write;
+  return std::unexpected(Failure{write->code, write->text.empty() ? write->conflict : write->text,
+                                 std::make_shared<WriteResult>(*write)});
 }
 
 Expected<SyncResult> checked(Expected<SyncResult> round) {
@@ -45,7 +67,9 @@ Expected<SyncResult> checked(Expected<SyncResult> round) {
     if (!key.unused.empty()) text += ": " + key.unused.front().text;
     break;
   }
-  return failure(status_of_round(round->outcome), text);
+  return std::unexpected(Failure{.code = status_of_round(round->outcome),
+                                 .text = text,
+                                 .round = std::make_shared<SyncResult>(*std::move(round))});
 }
 
 }  // namespace waggle

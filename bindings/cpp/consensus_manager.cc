@@ -225,7 +225,8 @@ Expected<std::string> ConsensusManager::propose(const ProposalDraft& proposal,
   Result<std::string> document = document_of(proposal, rule, open_for);
   if (!document) return failure_of(document);
   if (Result<Proposal> read = read_proposal(id, *document); !read) return failure_of(read);
-  if (const Expected<void> written = outcome_of(put(proposal_key(id).value(), *document, true, {}));
+  if (const Expected<void> written =
+          without_value(put(proposal_key(id).value(), *document, true, {}));
       !written)
     return std::unexpected(still_on_its_way(written.error(), id));
   return id;
@@ -254,13 +255,20 @@ Expected<ProposalView> ConsensusManager::request_consensus(const ProposalDraft& 
   AlgorithmStats& stats = stats_[std::string(algorithm)];
   ++stats.outcomes[decided->state];
   stats.waited += std::chrono::duration_cast<milliseconds>(steady_clock::now() - began);
-  return decided;
+  if (decided->state == ProposalState::kApproved && decided->applied.value_or(true)) return decided;
+  return std::unexpected(Failure{
+      .code =
+          decided->state == ProposalState::kTimeout ? StatusCode::kTimeout : StatusCode::kConflict,
+      .text = fmt::format("the outcome of proposal '{}' is {}{}{}", *id, name_of(decided->state),
+                          decided->applied == false ? ", but its writes were not applied: " : "",
+                          decided->not_applied),
+      .proposal = std::make_shared<ProposalView>(*decided)});
 }
 
 Expected<void> ConsensusManager::record_vote(std::string_view id, Vote vote,
                                              const std::map<std::string, std::string>& metadata) {
   if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
-  return outcome_of(
+  return without_value(
       put(vote_key(id, AgentId(agent_.id())).value(), name_of(vote), false, metadata));
 }
 
@@ -269,13 +277,13 @@ Expected<void> ConsensusManager::record_choice(std::string_view id,
                                                const std::map<std::string, std::string>& metadata) {
   if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
   const Register value = choice_value(options);
-  return outcome_of(put(vote_key(id, AgentId(agent_.id())).value(), value.bytes,
-                        value.content == ContentType::kJson, metadata));
+  return without_value(put(vote_key(id, AgentId(agent_.id())).value(), value.bytes,
+                           value.content == ContentType::kJson, metadata));
 }
 
 Expected<void> ConsensusManager::cancel(std::string_view id) {
   if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
-  return outcome_of(agent_.commit(WriteGroup().erase(proposal_key(id).value()), kAnswer));
+  return without_value(agent_.commit(WriteGroup().erase(proposal_key(id).value()), kAnswer));
 }
 
 Expected<ProposalView> ConsensusManager::proposal(std::string_view id) const {

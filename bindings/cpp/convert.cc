@@ -287,12 +287,6 @@ std::optional<std::string> to_text_of(const std::optional<Register>& checkpoint)
   return checkpoint ? std::optional(checkpoint->bytes) : std::nullopt;
 }
 
-Expected<void> outcome_of(const Expected<WriteResult>& written) {
-  if (!written) return std::unexpected(written.error());
-  if (!written->ok()) return std::unexpected(Failure{written->code, written->text});
-  return {};
-}
-
 Failure still_on_its_way(Failure failure, std::string_view id) {
   if (failure.code == StatusCode::kTimeout)
     failure.text +=

@@ -64,8 +64,6 @@ template <typename T>
 [[nodiscard]] StateItem to_item(const Key& key, const Record* record);
 [[nodiscard]] std::vector<StateItem> to_items(const std::vector<Change>& changes);
 [[nodiscard]] WriteResult to_result(const Outcome& outcome);
-// Of a write that was waited for: a failure when it was refused.
-[[nodiscard]] Expected<void> outcome_of(const Expected<WriteResult>& written);
 // Of the write of a new proposal or task: one without an answer may still come about, under this
 // id.
 [[nodiscard]] Failure still_on_its_way(Failure failure, std::string_view id);

@@ -157,7 +157,7 @@ Expected<WriteResult> StateSynchronizer::settle(const std::string& swarm,
     op.value = *to_register(choice.value);
   }
   Entry entry{Key(conflict.key), {}, std::move(op), {}};
-  if (!conflict.state.empty()) entry.metadata[kConflictStateMetadata] = conflict.state;
+  entry.metadata[kConflictStateMetadata] = conflict.state;
   if (choice.side || choice.value) {
     if (conflict.sides.empty()) return failure(StatusCode::kRejected, "the conflict has no sides");
     const CompetingSide& stood = conflict.sides.front();

@@ -45,8 +45,7 @@ Expected<SentMessage> Mailbox::send(MessageDraft message, std::chrono::milliseco
   Result<Entry> entry = message_entry(message);
   if (!entry) return failure_of(entry);
   const Expected<WriteResult> written = agent_.commit(group_with(*std::move(entry)), timeout);
-  if (Expected<void> stored = outcome_of(written); !stored)
-    return std::unexpected(std::move(stored.error()));
+  if (!written) return std::unexpected(written.error());
   return SentMessage{std::move(message.id), recipient_count(written->recipients, written->changed)};
 }
 
@@ -128,7 +127,7 @@ Expected<std::uint64_t> StateSynchronizer::broadcast_message(const std::string& 
         name, "broadcast_message()",
         [&](RequestClient& client) { return client.write({*entry}, kAnswerMillis); });
     if (!outcome) return std::unexpected(outcome.error());
-    if (Expected<void> stored = outcome_of(to_result(*outcome)); !stored)
+    if (Expected<void> stored = without_value(checked(to_result(*outcome))); !stored)
       return std::unexpected(std::move(stored.error()));
     recipients += recipient_count(outcome->recipients, outcome->changed);
   }

@@ -19,6 +19,11 @@ Expected<Wanted> response_as(const Expected<std::shared_ptr<const realtime::Resp
   if constexpr (std::is_void_v<Wanted>) {
     return {};
   } else {
+    if (const auto* answer = std::get_if<realtime::Answer>(&(*response)->what);
+        answer != nullptr && !answer->ok())
+      return std::unexpected(Failure{.code = answer->code,
+                                     .text = answer->text,
+                                     .update = std::make_shared<realtime::Answer>(*answer)});
     if (const auto* wanted = std::get_if<Wanted>(&(*response)->what)) return *wanted;
     return failure(StatusCode::kRejected, "a snapshot is not an update; call snapshot()");
   }

@@ -14,7 +14,7 @@ namespace {
 constexpr std::chrono::seconds kScheduleTimeout{10};
 
 Expected<void> write_schedule(SwarmAgent& agent, std::string_view name, const std::string& report) {
-  return outcome_of(
+  return without_value(
       agent.commit(WriteGroup().put_json(schedule_key(name).value(), report), kScheduleTimeout));
 }
 
@@ -51,7 +51,7 @@ Expected<void> ScheduleBoard::add(const SyncSchedule& schedule) {
 }
 
 Expected<void> ScheduleBoard::remove(std::string_view name) {
-  return outcome_of(
+  return without_value(
       agent_.commit(WriteGroup().erase(schedule_key(name).value()), kScheduleTimeout));
 }
 

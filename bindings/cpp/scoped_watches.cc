@@ -120,9 +120,10 @@ void ScopedWatches::notify(ScopedWatch::Parts& watch, const StateChanged& all, b
   if (!callback) return;
   watch.running_on = std::this_thread::get_id();
   lock.unlock();
+  const StateChange change = to_state_change(matching);
+  desk_.unloaded().note({}, change.items);
   if (desk_.note_received(durable ? received(matching) : ReceivedCommand()))
-    desk_.warnings().run_callback("a watch's callback",
-                                  [&] { (*callback)(to_state_change(matching)); });
+    desk_.warnings().run_callback("a watch's callback", [&] { (*callback)(change); });
   callback.reset();
   lock.lock();
   watch.running_on.reset();

@@ -313,7 +313,7 @@ Expected<SyncResult> StateSynchronizer::Parts::synchronize(const std::string& sw
   const Expected<SyncReport> report = with_client<SyncReport>(
       swarm, what, [&](RequestClient& client) { return client.synchronise(request); });
   if (!report) return std::unexpected(report.error());
-  return to_result(*report);
+  return checked(to_result(*report));
 }
 
 Expected<SyncResult> StateSynchronizer::synchronize_state(const std::string& swarm,
@@ -369,7 +369,9 @@ Expected<WriteResult> StateSynchronizer::Parts::write(
     const std::function<Result<Outcome>(RequestClient&)>& send) {
   const Expected<Outcome> outcome = with_client(swarm, what, send);
   if (!outcome) return std::unexpected(outcome.error());
-  return to_result(*outcome);
+  WriteResult result = to_result(*outcome);
+  if (result.standing) unloaded.note(swarm, *result.standing);
+  return checked(std::move(result));
 }
 
 Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
@@ -386,15 +388,15 @@ Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
   result.text = delta->text;
   result.changes = to_items(delta->changes);
   result.bytes = delta->bytes;
+  parts_->unloaded.note(swarm, result.changes);
   return result;
 }
 
 Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const std::string& key,
                                                  std::uint64_t at_least) {
-  return transformed(parts_->find(swarm, key, at_least), [&](StateItem&& item) {
-    return parts_->unloaded.load(swarm, std::move(item),
-                                 [&](std::ostream& out) { return get_stream(swarm, key, out); });
-  });
+  return parts_->unloaded.load(
+      swarm, parts_->find(swarm, key, at_least),
+      [&](const std::string& name, std::ostream& out) { return get_stream(swarm, name, out); });
 }
 
 Expected<StateItem> StateSynchronizer::Parts::find(const std::string& swarm, const std::string& key,
@@ -419,29 +421,38 @@ Expected<StateItem> StateSynchronizer::get_stream(const std::string& swarm, cons
                                                    kAnswerMillis);
                         });
     });
-    if (item) parts_->unloaded.forget(swarm, key);
+    if (item) parts_->unloaded.note(swarm, *item, /*loaded=*/true);
     if (item || !attempts.may_repeat({static_cast<Code>(item.error().code), {}})) return item;
   }
 }
 
 Expected<ItemList> StateSynchronizer::list_state(const std::string& swarm,
-                                                 const std::string& pattern) {
-  return parts_->with_client<ItemList>(
-      swarm, "list_state()", [&](RequestClient& client) -> Result<ItemList> {
-        ItemList items;
-        ListQuery page;
-        page.glob = pattern;
-        while (true) {
-          Result<QueryResult> result = client.query(page, kAnswerMillis);
-          if (!result) return std::unexpected(std::move(result.error()));
-          const StateVersion at = to_version(result->at);
-          if (!items.items.empty() && at != items.at) return list_at_once(client, pattern);
-          items.at = at;
-          for (StateItem& item : to_items(result->changes)) items.items.push_back(std::move(item));
-          if (!result->more || result->changes.empty()) return items;
-          page.after = result->changes.back().key;
-        }
-      });
+                                                 const std::string& pattern, bool stubs_only) {
+  return parts_->unloaded.list(
+      swarm, stubs_only, [&] { return parts_->list(swarm, pattern); },
+      [&](const std::string& key, std::ostream& out) { return get_stream(swarm, key, out); });
+}
+
+Expected<ItemList> StateSynchronizer::Parts::list(const std::string& swarm,
+                                                  const std::string& pattern) {
+  return with_client<ItemList>(swarm, "list_state()",
+                               [&](RequestClient& client) -> Result<ItemList> {
+                                 ItemList items;
+                                 ListQuery page;
+                                 page.glob = pattern;
+                                 while (true) {
+                                   Result<QueryResult> result = client.query(page, kAnswerMillis);
+                                   if (!result) return std::unexpected(std::move(result.error()));
+                                   const StateVersion at = to_version(result->at);
+                                   if (!items.items.empty() && at != items.at)
+                                     return list_at_once(client, pattern);
+                                   items.at = at;
+                                   for (StateItem& item : to_items(result->changes))
+                                     items.items.push_back(std::move(item));
+                                   if (!result->more || result->changes.empty()) return items;
+                                   page.after = result->changes.back().key;
+                                 }
+                               });
 }
 
 Expected<StateVersion> StateSynchronizer::get_state_version(const std::string& swarm) {
@@ -580,7 +591,7 @@ std::unique_ptr<MemoryProvider> StateSynchronizer::memory(const std::string& swa
   };
   window.list_keys = [this, swarm, blame](const std::string& pattern) {
     std::vector<std::string> keys;
-    const Expected<ItemList> list = list_state(swarm, pattern);
+    const Expected<ItemList> list = parts_->list(swarm, pattern);
     if (!list) blame(list.error());
     if (list)
       for (const StateItem& item : list->items) keys.push_back(item.key);

@@ -221,11 +221,11 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
     return ended;
   parts_->desk->run_as_callback([this] { parts_->desk->report_unsettled(); });
   const std::size_t open = parts_->desk->wait_handed_over(deadline);  // over: nothing changes it
-  if (open == 0) return {};
+  if (open == 0) return parts_->desk->check_refusals();
   if (const Error failed = parts_->runtime->stopped(); !failed.text.empty())
     return failure(StatusCode::kUnknown,
                    fmt::format("{} writes were not answered: {}", open, failed.text));
-  if (parts_->runtime->keeps_writes()) return {};
+  if (parts_->runtime->keeps_writes()) return parts_->desk->check_refusals();
   return failure(StatusCode::kUnknown,
                  fmt::format("{} writes were not answered, and are not kept without `data`, or "
                              "if that directory is gone; they may or may not be committed",

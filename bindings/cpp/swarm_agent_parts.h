@@ -15,7 +15,6 @@
 #include "bindings/cpp/agent_desk.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/exit_hook.h"
-#include "bindings/cpp/large_values.h"
 #include "ops/client_executor.h"
 #include "protocol/calls/link.h"
 #include "runtime/agent_runtime.h"
@@ -44,7 +43,6 @@ struct SwarmAgent::Parts {
   static constexpr std::chrono::milliseconds kUploadSilence = std::chrono::seconds(10);
 
   ExitHook exit_hook;
-  UnloadedValues unloaded;
   std::shared_ptr<AgentDesk> desk;
   std::string id;
   cli::ClientOptions direct;  // for what only the coordinator knows

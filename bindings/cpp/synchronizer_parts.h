@@ -65,7 +65,8 @@ struct StateSynchronizer::Parts {
                                         const std::function<Result<T>(RequestClient&)>& use);
   [[nodiscard]] Expected<QueryResult> query(const std::string& swarm, std::string_view what,
                                             const Ask& ask);
-  // Returns only the stub of a large value.
+  // These two return only the stub of a large value.
+  [[nodiscard]] Expected<ItemList> list(const std::string& swarm, const std::string& pattern);
   [[nodiscard]] Expected<StateItem> find(const std::string& swarm, const std::string& key,
                                          std::uint64_t at_least = 0);
   [[nodiscard]] Expected<WriteResult> write(

@@ -47,7 +47,7 @@ std::int64_t start_millis(std::chrono::system_clock::time_point start) {
 Expected<void> report_on_group(SwarmAgent& agent, std::string_view group,
                                const std::string& report) {
   if (const Status shape = check_task_group(group); !shape) return failure_of(shape);
-  return outcome_of(
+  return without_value(
       agent.commit(WriteGroup().put_json(task_group_key(group).value(), report), kTaskTimeout));
 }
 
@@ -180,8 +180,8 @@ class TaskBoard::Attempt {
     std::stop_source give_up;
     const StopTimer limit(grace_over_.get_token(), limits::kLastAnswer,
                           [&] { give_up.request_stop(); });
-    const Expected<WriteResult> written = agent_.parts_->commit(
-        WriteGroup().put_json(key_of(task_.id), report), ttl_ + kTaskTimeout, give_up.get_token());
+    const Expected<WriteResult> written = unchecked(agent_.parts_->commit(
+        WriteGroup().put_json(key_of(task_.id), report), ttl_ + kTaskTimeout, give_up.get_token()));
     if (!written) return TaskOutcome::kUnknown;
     if (written->ok()) return outcome;
     if (written->reason == "closed") return release(TaskOutcome::kCancelled);
@@ -256,12 +256,13 @@ Expected<void> TaskBoard::fetch_results(HeldTask& task) {
         task.results_json[id] = view.result_json.empty() ? "null" : view.result_json;
       continue;
     }
-    const auto& [code, text] = ended.error();
-    if (code != StatusCode::kDenied && code != StatusCode::kNotFound)
-      return failure(code, fmt::format("cannot fetch the result of '{}': {}", id, text));
+    const Failure& error = ended.error();
+    if (error.code != StatusCode::kDenied && error.code != StatusCode::kNotFound)
+      return failure(error.code,
+                     fmt::format("cannot fetch the result of '{}': {}", id, error.text));
     task.results_omitted.push_back(id);
     agent_.running_tasks().warn(
-        fmt::format("task '{}' runs without the result of '{}': {}", task.id, id, text));
+        fmt::format("task '{}' runs without the result of '{}': {}", task.id, id, error.text));
   }
   return {};
 }
@@ -311,7 +312,7 @@ Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool to_run,
 
 Expected<void> TaskBoard::put(std::string_view id, const std::string& json) {
   if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
-  return outcome_of(agent_.commit(WriteGroup().put_json(key_of(id), json), kTaskTimeout));
+  return without_value(agent_.commit(WriteGroup().put_json(key_of(id), json), kTaskTimeout));
 }
 
 // Waits for as long as the claim can last.
@@ -323,7 +324,7 @@ Expected<void> TaskBoard::report(std::string_view id, const std::string& json,
     ttl = std::chrono::milliseconds(
         parse_number<std::int64_t>(claim->metadata["ttl_ms"]).value_or(ttl.count()));
   Expected<void> written =
-      outcome_of(agent_.commit(WriteGroup().put_json(key_of(id), json), ttl + kTaskTimeout));
+      without_value(agent_.commit(WriteGroup().put_json(key_of(id), json), ttl + kTaskTimeout));
   if (written) agent_.running_tasks().note_report(id, outcome);
   return written;
 }
@@ -388,7 +389,7 @@ Expected<void> TaskBoard::retry(std::string_view id) {
   if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
   WriteGroup write;
   write.put_json(key_of(id), cli::task_retry_report()).metadata(kEndBackoffMetadata, "true");
-  return outcome_of(agent_.commit(write, kTaskTimeout));
+  return without_value(agent_.commit(write, kTaskTimeout));
 }
 
 Expected<void> TaskBoard::change(std::string_view id, const TaskChange& wanted) {
@@ -421,12 +422,12 @@ Expected<void> TaskBoard::resume(std::string_view group) {
 
 Expected<void> TaskBoard::cancel(std::string_view id) {
   if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
-  return outcome_of(agent_.commit(WriteGroup().erase(key_of(id)), kTaskTimeout));
+  return without_value(agent_.commit(WriteGroup().erase(key_of(id)), kTaskTimeout));
 }
 
 Expected<void> TaskBoard::cancel_with_dependents(std::string_view id) {
   if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
-  return outcome_of(agent_.commit(
+  return without_value(agent_.commit(
       WriteGroup().erase(key_of(id)).metadata(kDependentsMetadata, "true"), kTaskTimeout));
 }
 

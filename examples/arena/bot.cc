@@ -21,9 +21,8 @@ Bot::Bot(const std::string& endpoint, unsigned number, bool predicts)
       world_(*agent_, kCategory) {
   must(agent_->wait_attached(std::chrono::minutes(1)));
   must(world_.join({.step = predicts ? step : nullptr}));
-  const auto spawned = must(world_.apply({waggle::realtime::UpdateKind::kInput, agent_->id(),
-                                          spawn_at(std::polar(1'000.0, 1.0 * number))}));
-  if (!spawned.ok()) throw std::runtime_error(spawned.text);
+  must(world_.apply({waggle::realtime::UpdateKind::kInput, agent_->id(),
+                     spawn_at(std::polar(1'000.0, 1.0 * number))}));
 }
 
 void Bot::send(std::string input, double view_tick) {
@@ -67,7 +66,7 @@ bool Bot::converged() {
 void Bot::add_to(Score& score) {
   const std::lock_guard lock(mutex_);
   for (const auto& [action, answer] : answers_) {
-    if (!answer || !answer->ok()) {
+    if (!answer) {
       ++score.failed;
     } else if (actions_[action].shot) {
       score.shots.push_back(*answer);

@@ -57,7 +57,7 @@ nlohmann::json settle_reports(waggle::SwarmAgent& boss, const Counts& expected,
                               const std::function<void(const std::string&)>& say) {
   using std::to_string;
   const auto run = [&](const char* keys) {
-    return must(checked(boss.synchronize({keys}, {.timeout = kRoundTime})));
+    return must(boss.synchronize({keys}, {.timeout = kRoundTime}));
   };
 
   const waggle::SyncResult first = run(kReports);

@@ -91,7 +91,7 @@ class Story {
   void progress();
   void listen();
   void until(const char* what, const std::function<bool()>& reached);
-  void look();  // at the tasks: done_ and revision_
+  void look();                                             // at the tasks: done_ and revision_
   std::string start_coordinator(const std::string& name);  // returns its endpoint
   void start_coordinators();
   void start_relays();
@@ -216,9 +216,9 @@ void Story::start_coordinators() {
 
 // Agents start at the first address in their list.
 void Story::start_relays() {
-  const std::vector<std::string> command = {
-      options_.program, "relay", "--json", "--coordinator", endpoint_, "--listen",
-      "tcp://127.0.0.1:*"};
+  const std::vector<std::string> command = {options_.program,   "relay",   "--json",
+                                            "--coordinator",    endpoint_, "--listen",
+                                            "tcp://127.0.0.1:*"};
   for (const std::string name : {"relay-1", "relay-2"}) {
     Process& relay = relays_.emplace_back(command);
     const std::string endpoint = json::parse(first_line(relay, name)).at("endpoint");
@@ -268,7 +268,7 @@ void Story::prepare() {
     waggle::WriteGroup group;
     for (std::size_t i = first; i < std::min(first + 100, slices_.size()); ++i)
       group.put_json(task_key(i), to_json({slices_[i], "open", ""})).if_absent();
-    if (const auto written = checked(boss_->commit(group, 10s)); !written)
+    if (const auto written = boss_->commit(group, 10s); !written)
       throw std::runtime_error(written.error().text);
   }
   say(std::to_string(slices_.size()) + " slices of " + std::to_string(kLinesPerSlice) +
@@ -295,7 +295,7 @@ void Story::settle_headline() {
   });
   say("agent-1 offers headline = \"" + agents_[0].offer + "\"");
   say("agent-2 offers headline = \"" + agents_[1].offer + "\"");
-  const auto round = boss_->synchronize({kHeadline}, {.timeout = 10s, .priority = {}});
+  const auto round = unchecked(boss_->synchronize({kHeadline}, {.timeout = 10s, .priority = {}}));
   if (!round) throw std::runtime_error(round.error().text);
   const waggle::KeySync key = round->keys.empty() ? waggle::KeySync{} : round->keys[0];
   const auto headline = boss_->get(kHeadline, round->head);
@@ -363,7 +363,7 @@ void Story::break_relay() {
   report_["relay_kill"] = {{"slices_done", done_}};
   // A round shows that all are back, also those that had moved earlier on a busy machine.
   until("the agents to move", [&] {
-    const auto round = boss_->synchronize({kHeadline}, {.timeout = 5s, .priority = {}});
+    const auto round = unchecked(boss_->synchronize({kHeadline}, {.timeout = 5s, .priority = {}}));
     return round && round->answered.size() == agents_.size() + 1;
   });
   say("all " + std::to_string(agents_.size()) + " agents answer a round through relay-2");
@@ -402,8 +402,8 @@ void Story::break_coordinator() {
       json::parse(output_of(options_.program + " status --json --coordinator " + endpoint_));
   const std::uint64_t head = status.at("swarms").at(0).at("revision");
   say((clustered ? owner + " takes over after " : "it is back after ") +
-      std::to_string(took.count()) + " ms, all " +
-      std::to_string(agents_.size()) + " agents attached again, head " + std::to_string(head) +
+      std::to_string(took.count()) + " ms, all " + std::to_string(agents_.size()) +
+      " agents attached again, head " + std::to_string(head) +
       " >= " + std::to_string(acknowledged));
   report_["coordinator_restart"] = {
       {"ready_millis", took.count()}, {"acknowledged", acknowledged}, {"head", head}};

@@ -86,7 +86,7 @@ bool take(waggle::SwarmAgent& agent, const std::string& id, Found& found) {
   while (true) {
     const auto result = agent.wait(*ticket, 5s);
     if (!result && result.error().code == waggle::StatusCode::kTimeout) continue;
-    if (!result || !result->ok()) return false;  // somebody else was faster
+    if (!result) return false;  // somebody else was faster
     found.version = result->revision;
     return true;
   }
@@ -125,8 +125,7 @@ void report(waggle::SwarmAgent& agent, const std::string& id, const Found& found
   while (true) {
     const auto result = agent.wait(*ticket, 5s);
     if (!result && result.error().code == waggle::StatusCode::kTimeout) continue;
-    if (result && result->ok())
-      say({{"event", "counted"}, {"task", found.key}, {"revision", result->revision}});
+    if (result) say({{"event", "counted"}, {"task", found.key}, {"revision", result->revision}});
     return;
   }
 }

@@ -306,6 +306,7 @@ struct ListOptions {
   bool escape = false;     // a backslash in the pattern makes the next character literal
   std::uint64_t at_least = 0;
   std::chrono::milliseconds timeout = std::chrono::seconds(10);
+  bool stubs_only = false;  // values of more than 1 MiB are not downloaded, and have no `bytes`
 };
 
 class SwarmAgent {
@@ -354,25 +355,27 @@ class SwarmAgent {
                               PatchRule rule = PatchRule::kUnchanged);
   // A write that is made of what this agent's view holds of a key. `make` runs once, on the host's
   // thread, so nothing comes between what it is given and what it writes; it must not block. What
-  // it throws or returns as a failure is the outcome.
+  // it throws or returns as a failure is the outcome. It cannot put a key that it gets as a stub.
   Expected<WriteTicket> update(std::string_view key,
                                std::function<Expected<WriteGroup>(const StateItem&)> make);
-  // The outcome of a write. kTimeout: not answered yet; it stays on its way, so wait again.
-  // kNotFound: no such ticket, or more than 4,096 others were answered since.
+  // The outcome of a write. A refusal is a Failure with `write`. Other failures: kTimeout: not
+  // answered yet; it stays on its way, so wait again. kNotFound: no such ticket, or more than 4,096
+  // others were answered since.
   [[nodiscard]] Expected<WriteResult> wait(WriteTicket ticket, std::chrono::milliseconds timeout);
-  // Writes and waits. A refused write is a value, not a Failure: use checked() or test ok().
+  // Writes and waits. It fails like write() and wait().
   [[nodiscard]] Expected<WriteResult> commit(const WriteGroup& group,
                                              std::chrono::milliseconds timeout);
-  // Waits until every write so far is answered.
+  // Waits until every write so far is answered. If writes were refused since the last flush(), and
+  // neither wait() nor on_settled received that, it fails with the first of them.
   [[nodiscard]] Expected<void> flush(std::chrono::milliseconds timeout);
 
   // ---- reading: from the copy, this agent's own writes on top. With `at_least` it waits until the
   // copy holds that revision, which the WriteResult of any agent names (read your writes). Before
   // the first state arrives, it waits unless this agent wrote the key. Failures: kTimeout.
-  // For a value of more than 1 MiB, the item has a `stub`, and get() downloads its `bytes`. If it
-  // has more than 64 MiB or cannot be downloaded, `bytes` stays empty. Until the key has been read
-  // whole or replaced, a put other than put_stream() then fails with kRejected. A download can wait
-  // for `timeout` in an outage, so use list() if you need only the size and hash.
+  // For a value of more than 1 MiB, the item has a `stub`, and get() downloads its `bytes`. It
+  // fails if it cannot, and with kRejected above 64 MiB; use get_stream() then. Callbacks,
+  // `WriteResult::standing` and `stubs_only` give such a value without its bytes. Until the key has
+  // been read whole or replaced, a put other than put_stream() then fails with kRejected.
   [[nodiscard]] Expected<StateItem> get(
       std::string_view key, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
@@ -383,7 +386,8 @@ class SwarmAgent {
       std::string_view key, std::ostream& out, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
   // Sorted by key. In the pattern `*` stands for any text, `?` for one byte. Of a list only the sum
-  // of `pending` is known. A value of more than 1 MiB has only its `stub`.
+  // of `pending` is known. It downloads large values like get(), up to 64 MiB in all. For only
+  // their sizes and hashes, set ListOptions::stubs_only.
   [[nodiscard]] Expected<ItemList> list(
       std::string_view pattern = "*", std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
@@ -450,6 +454,7 @@ class SwarmAgent {
   Expected<void> offer(const StateOffer& offer);
   Expected<void> withdraw(std::string_view key);
   // One full synchronisation: the coordinator asks every member, resolves, commits and publishes.
+  // A round that is not settled() is a Failure with `round`.
   [[nodiscard]] Expected<SyncResult> synchronize(const std::vector<std::string>& keys,
                                                  SyncOptions options = {});
   [[nodiscard]] Expected<SyncResult> synchronize_all(SyncOptions options = {});
@@ -473,8 +478,8 @@ class SwarmAgent {
   [[nodiscard]] Expected<AgentStatus> status();
   // Waits until all writes are answered, unless the link is lost, and ends the session. That frees
   // its id, claims, entities and ephemeral keys at once. What was not answered within `timeout`
-  // stays in `data`; without `data` it is given up, which is the failure kUnknown. A refused write
-  // counts as answered. Nothing can be written afterwards.
+  // stays in `data`; without `data` it is given up, which is the failure kUnknown. It reports a
+  // refused write like flush(), after it has left. Nothing can be written afterwards.
   Expected<void> leave(std::chrono::milliseconds timeout = std::chrono::seconds(2));
 
  private:

@@ -3,8 +3,7 @@
 // Proposals and votes, see docs/features/proposals.md:
 //
 //   ConsensusManager consensus(*agent);
-//   auto outcome = consensus.request_consensus({.title = "go north"});
-//   if (outcome && outcome->state == ProposalState::kApproved) ...
+//   if (consensus.request_consensus({.title = "go north"})) go_north();
 //
 // An agent votes by record_vote(), or by the callback AgentEvents::on_proposal. Everything is
 // decided by the coordinator, from recorded votes. A rule is a name for numbers, which every
@@ -137,7 +136,8 @@ class ConsensusManager {
   // a half take part), independent (quorum, from two groups), what was registered here, and else a
   // VotingAlgorithm of that name at the coordinator. Failures:
   // kRejected, kDenied and so on where it could not be opened, kTimeout where no coordinator
-  // answers; an outcome that is no approval is no failure.
+  // answers. If it is not approved, or its writes are not applied, the Failure has `proposal`, and
+  // is kTimeout for ProposalState::kTimeout and otherwise kConflict.
   [[nodiscard]] Expected<ProposalView> request_consensus(
       const ProposalDraft& proposal, std::string_view algorithm = "quorum",
       std::chrono::milliseconds timeout = std::chrono::seconds(30));
@@ -158,7 +158,7 @@ class ConsensusManager {
   // As this agent's copy has it. Failures: kNotFound.
   [[nodiscard]] Expected<ProposalView> proposal(std::string_view id) const;
   [[nodiscard]] Expected<std::vector<ProposalView>> open_proposals() const;
-  // Failures: kTimeout when it is open still, kNotFound.
+  // Returns it in any closed state. Failures: kTimeout when it is open still, kNotFound.
   [[nodiscard]] Expected<ProposalView> wait_decided(std::string_view id,
                                                     std::chrono::milliseconds timeout) const;
 

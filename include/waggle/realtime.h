@@ -24,7 +24,7 @@ class SwarmAgent;
 
 class Realtime {
  public:
-  // A refusal by the authority is an Answer. A Failure means that the update got no answer.
+  // As for apply(), a refusal by the authority is a Failure with `update`.
   using OnAnswer = std::function<void(const Expected<realtime::Answer>&)>;
 
   // The agent must outlive this object. It stays joined until leave().
@@ -40,7 +40,7 @@ class Realtime {
   // These return at once. The next view() includes the update's predicted effect.
   Expected<void> send(realtime::Update update, OnAnswer on_answer = {});
   Expected<void> input(std::string key, std::string data, OnAnswer on_answer = {});
-  // Sends an update and waits up to 10 s for its answer.
+  // Sends an update and waits up to 10 s for its answer. A refusal is a Failure with `update`.
   [[nodiscard]] Expected<realtime::Answer> apply(realtime::Update update);
 
   // Does not use the network. Fails with kNotFound before join().

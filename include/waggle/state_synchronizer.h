@@ -203,7 +203,8 @@ class StateSynchronizer {
   // What people should know about how it was opened; may be empty.
   [[nodiscard]] std::string notice() const;
 
-  // ---- full synchronisation: ask every member, resolve, commit, publish.
+  // ---- full synchronisation: ask every member, resolve, commit, publish. A round that is not
+  // settled() is a Failure with `round`.
   [[nodiscard]] Expected<SyncResult> synchronize_state(const std::string& swarm,
                                                        const std::string& key,
                                                        std::chrono::milliseconds timeout);
@@ -224,13 +225,15 @@ class StateSynchronizer {
   // As SwarmAgent::get_stream(). To write a stream, use WriteGroup::put_stream().
   [[nodiscard]] Expected<StateItem> get_stream(const std::string& swarm, const std::string& key,
                                                std::ostream& out);
+  // For large values, see SwarmAgent::list().
   [[nodiscard]] Expected<ItemList> list_state(const std::string& swarm,
-                                              const std::string& pattern = "*");
+                                              const std::string& pattern = "*",
+                                              bool stubs_only = false);
   [[nodiscard]] Expected<StateVersion> get_state_version(const std::string& swarm);
   // 0: no such key.
   [[nodiscard]] Expected<std::uint64_t> get_state_version(const std::string& swarm,
                                                           const std::string& key);
-  // The result of a rule is in the WriteResult; a Failure means that there is no answer. kTimeout:
+  // A refusal is a Failure with `write`. kTimeout:
   // it is unknown whether the write was applied. What was put has seen what any call of this object
   // was told before; positions, removals and resets are of the newest state.
   [[nodiscard]] Expected<WriteResult> put_state(const std::string& swarm, const std::string& key,

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <expected>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,10 +41,24 @@ enum class StatusCode : std::uint8_t {
 };
 [[nodiscard]] std::string_view name_of(StatusCode code);
 
+struct ProposalView;
+struct SyncResult;
+struct WriteResult;
+namespace realtime {
+struct Answer;
+}  // namespace realtime
+
 struct Failure {
   StatusCode code = StatusCode::kInternal;
   std::string text;
-  friend bool operator==(const Failure&, const Failure&) = default;
+  // If the call was answered with a refusal, one of these is the whole answer.
+  std::shared_ptr<const WriteResult> write = {};
+  std::shared_ptr<const SyncResult> round = {};
+  std::shared_ptr<const ProposalView> proposal = {};
+  std::shared_ptr<const realtime::Answer> update = {};
+  friend bool operator==(const Failure& a, const Failure& b) {
+    return a.code == b.code && a.text == b.text;
+  }
 };
 template <typename T>
 using Expected = std::expected<T, Failure>;
@@ -98,7 +113,7 @@ enum class ContentKind : std::uint8_t {
 };
 
 // Stands for a detached value in a change, and for a value of more than 1 MiB everywhere. An item
-// with a stub has no bytes, unless get() or get_state() has downloaded them.
+// with a stub has bytes only if a get or list call has downloaded them; see SwarmAgent::get().
 struct ValueStub {
   ContentKind content = ContentKind::kBytes;  // of the value itself
   std::uint64_t size = 0;                     // in bytes; of a sealed value, as it is stored
@@ -264,10 +279,16 @@ struct SyncResult {
   }
 };
 
-// A write or round that was answered has a value even if it was refused. checked() turns that into
-// a Failure, so that the result is true only on success:
+// A refused write, a round that is not settled() and a proposal that is not approved are Failures.
+// unchecked() makes them values, for a caller that examines every answer. Its result is a Failure
+// only if there was no answer:
 //
-//   if (auto written = checked(agent->commit(group, 5s))) use(written->revision);
+//   if (auto round = unchecked(agent->synchronize({"plan"}))) log(round->outcome, round->missing);
+[[nodiscard]] Expected<WriteResult> unchecked(Expected<WriteResult> write);
+[[nodiscard]] Expected<SyncResult> unchecked(Expected<SyncResult> round);
+[[nodiscard]] Expected<ProposalView> unchecked(Expected<ProposalView> proposal);
+[[nodiscard]] Expected<realtime::Answer> unchecked(Expected<realtime::Answer> update);
+// The reverse, for a result that a callback received. The calls that wait have applied it already.
 [[nodiscard]] Expected<WriteResult> checked(Expected<WriteResult> write);
 [[nodiscard]] Expected<SyncResult> checked(Expected<SyncResult> round);
 

@@ -65,7 +65,8 @@ BOOST_AUTO_TEST_CASE(compare_and_set_lets_exactly_one_writer_in) {
   committed(one->commit(WriteGroup().put("task", "free").if_absent(), kPatience));
 
   const WriteResult a = take(one->commit(WriteGroup().put("task", "one").if_version(1), kPatience));
-  const WriteResult b = take(two->commit(WriteGroup().put("task", "two").if_version(1), kPatience));
+  const WriteResult b =
+      take(unchecked(two->commit(WriteGroup().put("task", "two").if_version(1), kPatience)));
   BOOST_TEST(a.ok());
   BOOST_TEST((b.code == StatusCode::kConflict));
   BOOST_TEST(b.conflict == "version_mismatch");
@@ -86,8 +87,8 @@ BOOST_AUTO_TEST_CASE(a_group_commits_as_a_whole_or_not_at_all) {
                                                         .add("words", "b")
                                                         .add("words", "a"),
                                                     kPatience));
-  const WriteResult second = take(
-      agent->commit(WriteGroup().put("task/1", "again").if_absent().incr("done", 1), kPatience));
+  const WriteResult second = take(unchecked(
+      agent->commit(WriteGroup().put("task/1", "again").if_absent().incr("done", 1), kPatience)));
   BOOST_TEST((second.code == StatusCode::kConflict));
   BOOST_TEST(take(agent->counter("done").value()) == 1);
   const std::vector<std::string> words = take(agent->set("words").elements());
@@ -114,7 +115,8 @@ BOOST_AUTO_TEST_CASE(what_can_never_be_written_is_refused_at_once) {
   BOOST_TEST(refused(WriteGroup().put("k\xff", "v")));
 
   take(agent->incr("n", 1));
-  const WriteResult mismatch = take(agent->commit(WriteGroup().add("n", "x"), kPatience));
+  const WriteResult mismatch =
+      take(unchecked(agent->commit(WriteGroup().add("n", "x"), kPatience)));
   BOOST_TEST((mismatch.code == StatusCode::kRejected));
   BOOST_TEST(mismatch.reason == "type_mismatch");
 }
@@ -183,7 +185,7 @@ BOOST_AUTO_TEST_CASE(changes_come_once_each_and_in_the_order_of_the_revisions) {
   const std::lock_guard lock(mutex);
   for (std::size_t i = 2; i < path.size(); i += 2) BOOST_TEST(path[i].text() == path[i - 1].text());
   BOOST_TEST(path.back().revision == 200u);
-  const auto denied = reader->commit(WriteGroup().put("k", "v"), kPatience);
+  const auto denied = unchecked(reader->commit(WriteGroup().put("k", "v"), kPatience));
   BOOST_REQUIRE(denied.has_value());
   BOOST_TEST((denied->code == StatusCode::kDenied));
 }
@@ -299,7 +301,8 @@ BOOST_AUTO_TEST_CASE(an_edit_larger_than_any_value_is_refused_and_holds_nothing_
   const auto inserted = one->text("log").insert(0, large);
   BOOST_REQUIRE(!inserted.has_value());
   BOOST_TEST((inserted.error().code == StatusCode::kRejected));
-  const WriteResult appended = take(one->wait(take(one->text("log").append(large)), kPatience));
+  const WriteResult appended =
+      take(unchecked(one->wait(take(one->text("log").append(large)), kPatience)));
   BOOST_TEST((appended.code == StatusCode::kRejected), appended.text);
   committed(one->commit(WriteGroup().put("small", "v"), kPatience));
 }

@@ -57,7 +57,8 @@ BOOST_AUTO_TEST_CASE(who_holds_the_claim_writes_and_others_do_not) {
   const HeldClaim held = take(ada->claim("plan/*"));
   BOOST_TEST((held.token > 0 && held.ttl == milliseconds(30'000) && !held.checkpoint));
   committed(ada->commit(WriteGroup().put("plan/a", "1"), kPatience));
-  const WriteResult refused = take(bob->commit(WriteGroup().put("plan/a", "2"), kPatience));
+  const WriteResult refused =
+      take(unchecked(bob->commit(WriteGroup().put("plan/a", "2"), kPatience)));
   BOOST_TEST((refused.code == StatusCode::kDenied));
   BOOST_TEST(refused.reason == "claimed");
   BOOST_TEST(take(ada->get("plan/a")).bytes == "1");

@@ -68,7 +68,7 @@ BOOST_FIXTURE_TEST_CASE(an_agent_destroyed_in_a_callback_warns_instead_of_waitin
 BOOST_FIXTURE_TEST_CASE(a_destroyed_agent_keeps_its_claims_and_says_so, Swarm) {
   take(join(config, log.events())->claim("door"));
   BOOST_TEST(log.text().contains("the claim on 'door'"));
-  BOOST_TEST(take(hive->put_state("bees", "door", "open")).reason == "claimed");
+  BOOST_TEST(take(unchecked(hive->put_state("bees", "door", "open"))).reason == "claimed");
 }
 
 BOOST_FIXTURE_TEST_CASE(an_expired_subscription_without_a_callback_is_a_warning, Swarm) {
@@ -82,7 +82,7 @@ BOOST_FIXTURE_TEST_CASE(a_refused_offer_without_a_callback_is_a_warning, Swarm) 
   const auto ada = join(config, log.events());
   committed(ada->commit(WriteGroup().incr("count"), kPatience));
   take(ada->offer("count", "not a number"));
-  take(hive->synchronize_state("bees", "count", kPatience));
+  take(unchecked(hive->synchronize_state("bees", "count", kPatience)));
   BOOST_TEST(log.gets("the offer for 'count' was refused"), log.text());
 }
 
@@ -106,11 +106,32 @@ BOOST_FIXTURE_TEST_CASE(a_running_agent_reports_and_keeps_an_unreceived_refusal,
   BOOST_TEST(take(ada->refused_writes()).size() == 1U);
 }
 
+BOOST_FIXTURE_TEST_CASE(every_call_that_waits_fails_for_a_refused_write, Swarm) {
+  const auto ada = join(config, log.events());
+  const WriteGroup elect = WriteGroup().put("note", "mine").if_absent();
+  const auto is_refusal = [](const auto& result) {
+    return !result && result.error().code == StatusCode::kConflict && result.error().write &&
+           result.error().write->standing.has_value();
+  };
+  BOOST_TEST(is_refusal(hive->write("bees", elect)));
+  BOOST_TEST(is_refusal(ada->commit(elect, kPatience)));
+  BOOST_TEST(is_refusal(ada->wait(take(ada->write(elect)), kPatience)));
+  take(ada->flush(kPatience));
+  for (const int later_writes : {0, 5'000}) {
+    take(ada->write(elect));
+    for (int i = 0; i < later_writes; ++i) take(ada->incr("n"));
+    BOOST_TEST(is_refusal(ada->flush(kPatience)));
+    take(ada->flush(kPatience));
+  }
+  take(ada->write(elect));
+  BOOST_TEST(is_refusal(ada->leave(kPatience)));
+}
+
 BOOST_FIXTURE_TEST_CASE(a_received_refusal_is_no_warning, Swarm) {
   auto ada = join(config, log.events());
   const WriteTicket ticket = take(ada->incr("note"));
-  BOOST_TEST(!take(ada->commit(WriteGroup().incr("note"), kPatience)).ok());
-  BOOST_TEST(!take(ada->wait(ticket, kPatience)).ok());
+  BOOST_TEST(!take(unchecked(ada->commit(WriteGroup().incr("note"), kPatience))).ok());
+  BOOST_TEST(!take(unchecked(ada->wait(ticket, kPatience))).ok());
   take(ada->leave());
   const AgentEvents events{.on_settled = [](const SettledWrite&) {}};
   const auto bob = join(patient_member(*hive, "bob"), log.events(events));
@@ -131,7 +152,7 @@ BOOST_FIXTURE_TEST_CASE(only_warnings_are_delivered_while_the_destructor_waits, 
 BOOST_FIXTURE_TEST_CASE(a_flood_of_refusals_is_summarized, Swarm) {
   const auto ada = join(config, log.events());
   for (int i = 0; i < 500; ++i) take(ada->incr("note"));
-  take(ada->leave(kPatience));
+  BOOST_TEST(!ada->leave(kPatience));
   BOOST_TEST(log.text().contains("similar warnings were suppressed"));
   BOOST_TEST(std::ranges::count(log.text(), '\n') < 100);
 }

@@ -51,8 +51,8 @@ BOOST_AUTO_TEST_CASE(agents_that_answer_proposals_decide_at_once) {
   BOOST_TEST((goal.bytes == "north" && goal.metadata.at("proposal") == approved.id));
   BOOST_TEST(asked == 2);
   // Unanimous needs ada too, who does not vote.
-  const ProposalView timeout =
-      take(consensus.request_consensus({.title = "go south"}, "unanimous", milliseconds(300)));
+  const ProposalView timeout = take(unchecked(
+      consensus.request_consensus({.title = "go south"}, "unanimous", milliseconds(300))));
   BOOST_TEST((timeout.state == ProposalState::kTimeout));
   const auto stats = consensus.get_algorithm_stats();
   BOOST_TEST((stats.at("quorum").requested == 1u &&
@@ -158,9 +158,11 @@ BOOST_AUTO_TEST_CASE(algorithms_are_names_for_rules) {
   const auto bob = join(member(*hive, "bob"), voting(Vote::kAgainst, asked));
   ConsensusManager consensus(*ada);
   take(consensus.register_algorithm("anybody", {.threshold = 0.001}));
-  const ProposalView rejected = take(
-      consensus.request_consensus({.title = "t", .electorate = {"bob"}}, "anybody", seconds(30)));
+  const ProposalView rejected = take(unchecked(
+      consensus.request_consensus({.title = "t", .electorate = {"bob"}}, "anybody", seconds(30))));
   BOOST_TEST((rejected.state == ProposalState::kRejected));
+  const auto again = consensus.request_consensus({.title = "u", .electorate = {"bob"}}, "anybody");
+  BOOST_TEST((!again && again.error().code == StatusCode::kConflict));
   BOOST_TEST((consensus.register_algorithm("quorum", {}).error().code == StatusCode::kRejected));
   for (const VotingRule& wrong : {VotingRule{.threshold = 0}, VotingRule{.threshold = 1.5},
                                   VotingRule{.participation = -1}, VotingRule{.group_cap = 0}})

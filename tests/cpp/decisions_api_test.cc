@@ -65,7 +65,7 @@ WriteResult race(StateSynchronizer& hive, const std::string& key, const std::str
     }).join();
     return group(second);
   };
-  const WriteResult result = take(bob->wait(take(bob->update(key, late)), kPatience));
+  const WriteResult result = take(unchecked(bob->wait(take(bob->update(key, late)), kPatience)));
   take(bob->leave());
   return result;
 }
@@ -142,7 +142,7 @@ BOOST_AUTO_TEST_CASE(a_conflict_waits_shows_both_sides_and_is_settled) {
   committed(hive->settle("bees", waiting[0], {.side = 1}));
   BOOST_TEST(take(hive->get_state("bees", "m/plan")).bytes == R"({"a":3,"b":2})");
   BOOST_TEST(take(hive->conflicts("bees")).empty());
-  const WriteResult again = take(hive->settle("bees", waiting[0], {.side = 0}));
+  const WriteResult again = take(unchecked(hive->settle("bees", waiting[0], {.side = 0})));
   BOOST_TEST((again.code == StatusCode::kRejected));
 }
 
@@ -181,7 +181,7 @@ BOOST_AUTO_TEST_CASE(settings_of_a_rule_are_those_of_the_configuration) {
                   {.prefix = "n/", .resolve = {}, .compress = Compress::kNone}};
   const auto hive = serve(config);
   committed(hive->write("bees", WriteGroup().add("s/tags", "a").add("s/tags", "b")));
-  const WriteResult full = take(hive->write("bees", WriteGroup().add("s/tags", "c")));
+  const WriteResult full = take(unchecked(hive->write("bees", WriteGroup().add("s/tags", "c"))));
   BOOST_TEST((full.code == StatusCode::kRejected));
   BOOST_TEST(full.reason == "too_large");
   config.rules = {{.prefix = "", .resolve = {}, .history = 1'000}};

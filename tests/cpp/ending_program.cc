@@ -85,7 +85,7 @@ int wait_for_signal() {
   std::istringstream large(std::string(2'000'000, 'x'));
   must(stored->wait(must(stored->put_stream("large", large)), 60s));
   must(plain->write(WriteGroup().put("large", "").if_absent()));  // its warning needs a timer
-  must(plain->flush(60s));
+  (void)plain->flush(60s);
   sigset_t wanted;
   sigemptyset(&wanted);
   sigaddset(&wanted, SIGTERM);

@@ -55,8 +55,9 @@ BOOST_AUTO_TEST_CASE(callbacks_and_handlers_that_throw_become_warnings) {
 BOOST_AUTO_TEST_CASE(functions_that_throw_fail_their_operation) {
   const auto hive = serve({.rules = {{.prefix = "checked", .validate = kThrows<Expected<void>>}}});
   const auto ada = join(member(*hive, "ada"), {.on_link = kThrows<>, .on_warning = kThrows<>});
-  BOOST_TEST(!take(hive->put_state("bees", "checked", "x")).ok());
-  BOOST_TEST(!take(ada->wait(take(ada->update("k", kThrows<WriteGroup>)), kPatience)).ok());
+  BOOST_TEST(!take(unchecked(hive->put_state("bees", "checked", "x"))).ok());
+  BOOST_TEST(
+      !take(unchecked(ada->wait(take(ada->update("k", kThrows<WriteGroup>)), kPatience))).ok());
   take(TaskBoard(*ada).add({.title = "throws"}));
   BOOST_TEST((take(TaskBoard(*ada).run_next(kThrows<TaskEnd>)) == TaskOutcome::kFailed));
   BOOST_TEST(

@@ -28,7 +28,7 @@ struct Swarm {
     return committed(ada->wait(take(std::move(ticket)), kPatience));
   }
   WriteResult refused(Expected<WriteTicket> ticket) const {
-    WriteResult result = take(ada->wait(take(std::move(ticket)), kPatience));
+    WriteResult result = take(unchecked(ada->wait(take(std::move(ticket)), kPatience)));
     BOOST_TEST((result.code == StatusCode::kRejected), result.text);
     return result;
   }
@@ -319,7 +319,7 @@ BOOST_AUTO_TEST_CASE(reading_one_field_does_not_count_for_the_others) {
   BOOST_REQUIRE(swarm.ada->catch_up(kPatience).has_value());
   BOOST_TEST(take(swarm.ada->map("plan").counter("steps").value()) == 1);
   const WriteResult result =
-      take(swarm.ada->commit(WriteGroup().erase("plan").if_unchanged(), kPatience));
+      take(unchecked(swarm.ada->commit(WriteGroup().erase("plan").if_unchanged(), kPatience)));
   BOOST_TEST((result.code == StatusCode::kConflict));
 }
 
@@ -384,9 +384,10 @@ BOOST_AUTO_TEST_CASE(an_ephemeral_key_is_there_as_long_as_its_writer) {
   BOOST_TEST((told.writer == "ada" && told.bytes == R"({"on":1})"));
   const StateItem read = take(bob->get("here/ada"));
   BOOST_TEST((read.exists && read.ephemeral));
-  BOOST_TEST(
-      (take(ada->wait(take(ada->ephemeral("plan").set("x")), kPatience)).reason == "wrong_class"));
-  const WriteResult durable = take(ada->wait(take(ada->put("here/ada", "x")), kPatience));
+  BOOST_TEST((take(unchecked(ada->wait(take(ada->ephemeral("plan").set("x")), kPatience))).reason ==
+              "wrong_class"));
+  const WriteResult durable =
+      take(unchecked(ada->wait(take(ada->put("here/ada", "x")), kPatience)));
   BOOST_TEST((durable.reason == "wrong_class"));
 
   take(ada->leave());

@@ -1,5 +1,6 @@
 // Large and detached values, and tasks with large bodies and results, through the public API.
 
+#include <atomic>
 #include <fstream>
 #include <functional>
 #include <mutex>
@@ -92,6 +93,29 @@ BOOST_AUTO_TEST_CASE(a_read_modify_write_keeps_a_large_value) {
       ada->commit(WriteGroup().put("k", read.bytes + "a").if_version(read.version), kPatience));
   committed(hive->put_state("bees", "k", take(hive->get_state("bees", "k")).bytes + "b"));
   BOOST_TEST((take(hive->get_state("bees", "k")).bytes == large_bytes() + "ab"));
+  take(ada->catch_up(kPatience));
+  BOOST_TEST((take(ada->list("*")).items.at(0).bytes == large_bytes() + "ab"));
+  BOOST_TEST((take(hive->list_state("bees")).items.at(0).bytes == large_bytes() + "ab"));
+}
+
+BOOST_AUTO_TEST_CASE(a_put_is_refused_after_a_callback_or_a_conflict_gave_only_the_stub) {
+  const auto hive = serve();
+  std::atomic<int> stubs = 0;
+  const auto count = [&](const StateChange& change) { stubs += change.items.size(); };
+  const auto watcher = join(member(*hive, "watcher"));
+  const ScopedWatch watch = take(watcher->watch("k", count));
+  const auto listener = join(member(*hive, "listener"), {.on_change = count});
+  const auto loser = join(member(*hive, "loser"));
+  const WriteResult put = committed(hive->put_state("bees", "k", large_bytes()));
+  BOOST_REQUIRE(eventually([&] { return stubs == 2; }));
+  take(loser->list("k", {.keys_only = true, .at_least = put.revision}));
+  const auto append = [](const StateItem& item) { return WriteGroup().put("k", item.bytes + "a"); };
+  BOOST_TEST(!loser->wait(take(loser->update("k", append)), kPatience));
+  BOOST_TEST(!loser->commit(WriteGroup().put("k", "mine").if_absent(), kPatience));
+  for (SwarmAgent* agent : {watcher.get(), listener.get(), loser.get()})
+    BOOST_TEST(!agent->put("k", "a"));
+  committed(watcher->commit(append(take(watcher->get("k"))), kPatience));
+  BOOST_TEST((take(hive->get_state("bees", "k")).bytes == large_bytes() + "a"));
 }
 
 BOOST_AUTO_TEST_CASE(a_large_value_that_a_read_could_not_load_is_not_replaced_by_mistake) {
@@ -99,9 +123,11 @@ BOOST_AUTO_TEST_CASE(a_large_value_that_a_read_could_not_load_is_not_replaced_by
   auto hive = serve();
   const auto ada = join(with_data(member(*hive, "ada"), directory));
   const WriteResult put = committed(hive->put_state("bees", "k", large_bytes()));
-  take(ada->list("k", put.revision));
+  take(ada->list("k", {.keys_only = true, .at_least = put.revision}));
   hive.reset();
-  const StateItem offline = take(ada->get("k", 0, std::chrono::milliseconds(200)));
+  BOOST_TEST(!ada->get("k", 0, std::chrono::milliseconds(200)));
+  BOOST_TEST(ada->list("k", 0, std::chrono::milliseconds(200)).error().text.contains("stubs_only"));
+  const StateItem offline = take(ada->list("k", {.stubs_only = true})).items.at(0);
   BOOST_TEST((offline.bytes.empty() && offline.stub.value().size == large_bytes().size()));
   std::ifstream absent("/nonexistent/value");
   BOOST_TEST(!ada->put_stream("k", absent).has_value());
@@ -124,7 +150,7 @@ BOOST_AUTO_TEST_CASE(a_group_takes_streams_and_large_values_with_conditions) {
   BOOST_TEST((streamed(*ada, "a", put.revision) == streamed(*ada, "b", put.revision)));
   BOOST_TEST(take(ada->get("c")).bytes == R"({"a":2,"b":1})");
   const WriteResult refused =
-      take(ada->commit(WriteGroup().put("a", large_bytes()).if_absent(), kPatience));
+      take(unchecked(ada->commit(WriteGroup().put("a", large_bytes()).if_absent(), kPatience)));
   BOOST_TEST(refused.standing.value().bytes.empty());
   BOOST_TEST(refused.standing.value().stub.value().size == large_bytes().size());
 }
@@ -161,7 +187,7 @@ BOOST_AUTO_TEST_CASE(a_put_is_based_on_what_its_agent_knew_at_the_call) {
     });
     std::istream in(&buffer);
     const WriteResult put =
-        take(ada->commit(WriteGroup().put_stream("k", in).if_unchanged(), kPatience));
+        take(unchecked(ada->commit(WriteGroup().put_stream("k", in).if_unchanged(), kPatience)));
     BOOST_TEST((put.code == StatusCode::kConflict));
     BOOST_TEST(take(hive->get_state("bees", "k")).bytes == (amends ? "amended" : "theirs"));
   }
@@ -183,7 +209,7 @@ BOOST_AUTO_TEST_CASE(a_callback_cannot_write_a_large_value) {
   const auto hive = serve();
   const auto ada = join(member(*hive, "ada"));
   const auto make = [](const StateItem&) { return WriteGroup().put("k", large_bytes()); };
-  const WriteResult result = take(ada->wait(take(ada->update("k", make)), kPatience));
+  const WriteResult result = take(unchecked(ada->wait(take(ada->update("k", make)), kPatience)));
   BOOST_TEST(result.text.contains("blocking call within a callback"));
 }
 
@@ -217,7 +243,7 @@ BOOST_AUTO_TEST_CASE(a_parked_conflict_shows_the_stub_of_a_large_side) {
   take(open_offline(directory)->put("k", large_bytes()));
   committed(hive->put_state("bees", "k", "first"));
   const auto ada = join(with_data(member(*hive, "ada"), directory));
-  take(ada->flush(kPatience));
+  (void)ada->flush(kPatience);
   const WaitingConflict conflict = take(hive->conflicts("bees")).at(0);
   const RegisterValue side = conflict.sides.at(1).value.value();
   BOOST_TEST((side.bytes.empty() && side.stub.value().size == large_bytes().size()));
@@ -248,6 +274,7 @@ BOOST_AUTO_TEST_CASE(only_the_group_reads_a_large_sealed_value) {
   BOOST_TEST((take(ada->get_stream("secret/k", out)).content == ContentKind::kText));
   BOOST_TEST((out.str() == large_bytes()));
   const auto eve = join(member(*hive, "eve"));
+  BOOST_TEST((take(eve->list("*")).items.at(0).content == ContentKind::kSealed));
   BOOST_TEST((eve->get_stream("secret/k", out).error().code == StatusCode::kDenied));
   BOOST_TEST((hive->get_stream("bees", "secret/k", out).error().code == StatusCode::kDenied));
 }

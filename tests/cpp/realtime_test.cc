@@ -34,8 +34,11 @@ BOOST_AUTO_TEST_CASE(an_embedded_coordinator_applies_predicted_inputs) {
     BOOST_TEST(take(game.view()).predicted.at("n") == std::to_string(sum));
   }
   BOOST_CHECK(eventually([&] { return confirmed == 20 && notified; }));
-  BOOST_TEST(take(game.apply({UpdateKind::kInput, "n", "nonsense"})).text.contains("threw"));
-  BOOST_CHECK(take(game.apply({UpdateKind::kSet, "n", "99"})).code == StatusCode::kDenied);
+  BOOST_TEST(
+      take(unchecked(game.apply({UpdateKind::kInput, "n", "nonsense"}))).text.contains("threw"));
+  BOOST_CHECK(take(unchecked(game.apply({UpdateKind::kSet, "n", "99"}))).code ==
+              StatusCode::kDenied);
+  BOOST_TEST(!game.apply({UpdateKind::kSet, "n", "99"}));
   BOOST_TEST(take(game.snapshot()).entities.at(0).state == "20");
   take(game.leave());
 }
@@ -68,7 +71,7 @@ BOOST_AUTO_TEST_CASE(a_predicted_state_is_marked_until_an_authority_takes_over) 
   BOOST_CHECK(take(game.snapshot()).entities.at(0).predicted.has_value());
 
   take(ada->claim(realtime::claim_pattern("game")));
-  BOOST_CHECK(take(game.apply(guess)).code == StatusCode::kDenied);
+  BOOST_CHECK(take(unchecked(game.apply(guess))).code == StatusCode::kDenied);
   BOOST_TEST(take(game.snapshot()).entities.empty());
 }
 

@@ -31,17 +31,20 @@ BOOST_AUTO_TEST_CASE(a_blocked_handler_delays_no_other_agent_of_its_host) {
   const auto slow = open("slow", "45", release.get_future().share());
   const auto fast = open("fast", "42", {});
 
-  const auto partial = checked(hive->synchronize_state("s", "n", seconds(4)));
+  const auto partial = hive->synchronize_state("s", "n", seconds(4));
   release.set_value();
   BOOST_REQUIRE(!partial);
   BOOST_TEST(partial.error().text.contains("no answer from slow"));
+  BOOST_TEST(partial.error().round->missing == std::vector<std::string>{"slow"});
   BOOST_TEST(hive->get_state("s", "n")->number == 42);
   BOOST_REQUIRE(checked(hive->synchronize_state("s", "n", seconds(30))));
   BOOST_TEST(hive->get_state("s", "n")->number == 87);
 
   const auto refused = fast->commit(WriteGroup().put("n", "text"), seconds(30));
-  BOOST_REQUIRE(refused && !checked(refused));
-  BOOST_TEST((checked(refused).error().code == StatusCode::kRejected));
+  BOOST_REQUIRE(!refused);
+  BOOST_TEST((refused.error().code == StatusCode::kRejected));
+  BOOST_TEST(refused.error().write->reason == "type_mismatch");
+  BOOST_TEST((checked(unchecked(refused)).error() == refused.error()));
 }
 
 BOOST_AUTO_TEST_CASE(a_round_with_too_few_offers_has_no_quorum) {
@@ -49,9 +52,9 @@ BOOST_AUTO_TEST_CASE(a_round_with_too_few_offers_has_no_quorum) {
   const auto round = hive->synchronize_state(
       "s", std::vector<std::string>{"n"},
       SyncOptions{.timeout = std::chrono::milliseconds(50), .min_offers = 2});
-  BOOST_REQUIRE(round.has_value());
-  BOOST_TEST((round->outcome == SyncOutcome::kNoQuorum));
-  BOOST_TEST(checked(round).error().text.contains("too few offers"), checked(round).error().text);
+  BOOST_REQUIRE(!round);
+  BOOST_TEST((unchecked(round).value().outcome == SyncOutcome::kNoQuorum));
+  BOOST_TEST(round.error().text.contains("too few offers"), round.error().text);
 }
 
 BOOST_AUTO_TEST_CASE(the_conflict_resolver_joins_by_crdt) {

@@ -26,7 +26,7 @@ struct Swarm {
     take(ada->status());
   }
   [[nodiscard]] bool door_is_claimed() const {
-    return take(hive->put_state("bees", "door", "open")).reason == "claimed";
+    return take(unchecked(hive->put_state("bees", "door", "open"))).reason == "claimed";
   }
 };
 
@@ -60,8 +60,8 @@ BOOST_FIXTURE_TEST_CASE(only_watched_changes_count_as_received, Swarm) {
     put(key);
     take(ada->get(key));
     put(key, "newer");
-    BOOST_TEST(take(ada->commit(WriteGroup().put(key, "mine").if_unchanged(), kPatience)).ok() ==
-               (key == "a/1"));
+    BOOST_TEST(take(unchecked(ada->commit(WriteGroup().put(key, "mine").if_unchanged(), kPatience)))
+                   .ok() == (key == "a/1"));
   }
 }
 
@@ -140,7 +140,7 @@ BOOST_FIXTURE_TEST_CASE(a_lost_claim_stops_its_guard_and_denies_writes_until_tha
   BOOST_TEST(log.gets("the claim on 'door' was lost"));
   BOOST_TEST(guard.stop_token().stop_requested());
   BOOST_REQUIRE(eventually([&] { return !door_is_claimed(); }));
-  BOOST_TEST(!take(ada->commit(WriteGroup().put("door", "late"), kPatience)).ok());
+  BOOST_TEST(!take(unchecked(ada->commit(WriteGroup().put("door", "late"), kPatience))).ok());
   BOOST_TEST(!guard.release().has_value());
   committed(ada->commit(WriteGroup().put("door", "free"), kPatience));
 }

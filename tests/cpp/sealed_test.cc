@@ -68,7 +68,7 @@ BOOST_AUTO_TEST_CASE(agents_of_the_group_read_what_others_and_the_coordinator_ca
   // The digest is of what is stored, so all agree on it.
   BOOST_TEST(take(one->status()).digest == take(outsider->status()).digest);
   const WriteResult plain =
-      take(outsider->commit(WriteGroup().put("secret/nest", "here"), kPatience));
+      take(unchecked(outsider->commit(WriteGroup().put("secret/nest", "here"), kPatience)));
   BOOST_TEST((plain.code == StatusCode::kDenied));
   BOOST_TEST(plain.reason == "not_sealed");
 }
@@ -91,7 +91,7 @@ BOOST_AUTO_TEST_CASE(patches_updates_and_conditions_work_on_what_was_opened) {
   BOOST_TEST(seen == R"({"a":1,"b":2})");
   // A conflict shows what stands, opened.
   const WriteResult late =
-      take(one->commit(WriteGroup().put("secret/plan", "x").if_version(1), kPatience));
+      take(unchecked(one->commit(WriteGroup().put("secret/plan", "x").if_version(1), kPatience)));
   BOOST_REQUIRE(late.standing.has_value());
   BOOST_TEST(late.standing->bytes == seen + "!");
   BOOST_TEST(late.standing->version == updated.revision);
@@ -100,13 +100,14 @@ BOOST_AUTO_TEST_CASE(patches_updates_and_conditions_work_on_what_was_opened) {
 BOOST_AUTO_TEST_CASE(what_can_not_be_sealed_does_not_leave_the_agent) {
   const Group group;
   const auto one = join(group.insider("one"));
-  const WriteResult counted = take(one->commit(WriteGroup().incr("secret/n"), kPatience));
+  const WriteResult counted =
+      take(unchecked(one->commit(WriteGroup().incr("secret/n"), kPatience)));
   BOOST_TEST((counted.code == StatusCode::kRejected));
   BOOST_TEST(counted.text.find("only whole values") != std::string::npos);
-  const WriteResult proposed = take(one->commit(
+  const WriteResult proposed = take(unchecked(one->commit(
       WriteGroup().put_json("~proposal/p",
                             R"({"title":"t","writes":[{"key":"secret/x","value":"told"}]})"),
-      kPatience));
+      kPatience)));
   BOOST_TEST((proposed.code == StatusCode::kRejected));
   BOOST_TEST(!take(one->get("secret/n")).exists);
   BOOST_TEST(take(one->status()).unsent == 0u);

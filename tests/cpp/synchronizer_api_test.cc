@@ -54,7 +54,7 @@ BOOST_AUTO_TEST_CASE(a_later_write_of_the_same_caller_is_not_concurrent_with_its
   const auto agent = join(member(*hive, "one"));
   committed(agent->commit(WriteGroup().put("k", "agent"), kPatience));
   // It has not read what the agent wrote, so by the rule `keep` that stands; having read, it may.
-  const WriteResult blind = take(hive->put_state("bees", "k", "blind"));
+  const WriteResult blind = take(unchecked(hive->put_state("bees", "k", "blind")));
   BOOST_TEST((blind.code == StatusCode::kConflict));
   BOOST_TEST(take(hive->get_state("bees", "k")).bytes == "agent");
   committed(hive->put_state("bees", "k", "seen"));
@@ -176,7 +176,8 @@ BOOST_AUTO_TEST_CASE(members_are_listed_and_digests_are_equal_at_equal_revisions
 BOOST_AUTO_TEST_CASE(a_round_without_members_says_so) {
   const auto hive = serve();
   committed(hive->put_state("bees", "k", "v"));
-  const SyncResult result = take(hive->synchronize_state("bees", "k", std::chrono::seconds(5)));
+  const SyncResult result =
+      take(unchecked(hive->synchronize_state("bees", "k", std::chrono::seconds(5))));
   BOOST_TEST((result.outcome == SyncOutcome::kNoAgents));
   const auto wrong = hive->synchronize_state("bees", std::vector<std::string>{});
   BOOST_REQUIRE(!wrong.has_value());

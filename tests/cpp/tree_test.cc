@@ -48,8 +48,8 @@ BOOST_AUTO_TEST_CASE(flush_syncs_in_interval_mode_and_a_conflict_is_reported) {
   take(NodeTree(*ada, "notes").update({.id = "a", .content = "ada"}));
   take(ada->flush(kTreePatience));
   const WriteTicket ticket = take(NodeTree(*bob, "notes").update({.id = "a", .content = "bob"}));
-  take(bob->flush(kTreePatience));
-  BOOST_TEST(take(bob->wait(ticket, kTreePatience)).conflict == "edit");
+  BOOST_TEST((bob->flush(kTreePatience).error().code == StatusCode::kParked));
+  BOOST_TEST(take(unchecked(bob->wait(ticket, kTreePatience))).conflict == "edit");
   take(bob->catch_up(kTreePatience));
   BOOST_TEST(take(NodeTree(*bob, "notes").get("a")).content == "ada");
   BOOST_TEST(needs_person.load());

@@ -24,7 +24,7 @@ BOOST_AUTO_TEST_CASE(a_schema_and_a_function_refuse_writes_and_hand_them_back) {
   for (const auto& [value, cause] :
        {std::pair{"adelheid", "#/maxLength"}, std::pair{"bob", "not its own name"},
         std::pair{"boom", "exploded"}}) {
-    const WriteResult refused = take(hive->put_state("bees", "name/ada", value));
+    const WriteResult refused = take(unchecked(hive->put_state("bees", "name/ada", value)));
     BOOST_TEST((refused.code == StatusCode::kRejected));
     BOOST_TEST(refused.text.contains(cause), refused.text);
     BOOST_TEST(refused.returned.value().bytes == value);
@@ -36,8 +36,8 @@ BOOST_AUTO_TEST_CASE(a_changed_dependency_hands_back_a_binary_value_with_its_own
   const auto hive = serve();
   const auto agent = join(member(*hive, "one"));
   committed(agent->commit(WriteGroup().put("alarm", "on"), kPatience));
-  const WriteResult refused = take(
-      agent->commit(WriteGroup().put_bytes("photo", "\xff\xd8").depends_on("alarm", 0), kPatience));
+  const WriteResult refused = take(unchecked(agent->commit(
+      WriteGroup().put_bytes("photo", "\xff\xd8").depends_on("alarm", 0), kPatience)));
   BOOST_TEST(refused.conflict == "dependency_changed");
   BOOST_TEST(refused.key == "alarm");
   BOOST_TEST(refused.returned.value().key == "photo");
@@ -55,7 +55,7 @@ BOOST_AUTO_TEST_CASE(a_function_that_calls_its_coordinator_fails_instead_of_bloc
   const auto hive =
       take(StateSynchronizer::open({.rules = {{.prefix = "name/", .validate = validate}}}));
   own = hive.get();
-  const WriteResult refused = take(hive->put_state("bees", "name/ada", "ada"));
+  const WriteResult refused = take(unchecked(hive->put_state("bees", "name/ada", "ada")));
   BOOST_TEST((refused.code == StatusCode::kRejected));
   BOOST_TEST(refused.text.contains("blocking call within a callback"), refused.text);
 }
@@ -72,7 +72,8 @@ BOOST_AUTO_TEST_CASE(a_rule_can_check_formats) {
   const auto hive = take(StateSynchronizer::open(
       {.rules = {{.prefix = "day", .schema = R"({"format":"date"})", .check_formats = true}}}));
   committed(hive->put_state("bees", "day", "2030-02-28"));
-  BOOST_TEST(take(hive->put_state("bees", "day", "2030-02-30")).text.contains("must be a date"));
+  BOOST_TEST(take(unchecked(hive->put_state("bees", "day", "2030-02-30")))
+                 .text.contains("must be a date"));
 }
 
 BOOST_AUTO_TEST_CASE(a_rule_merges_offers_by_character) {

@@ -106,7 +106,8 @@ void run(const std::string& endpoint, const std::string& swarm, const std::strin
   }
   if (uploading.valid()) uploading.get();
   if (ending == "exception") throw std::runtime_error("planned exception");
-  if (ending != "scope") must(agent->leave(timeout));
+  if (ending == "scope") return;
+  if (const auto left = agent->leave(timeout); !left && !left.error().write) must(left);
 }
 
 }  // namespace

@@ -155,7 +155,7 @@ Fields begin_put(SwarmAgent& agent, Arguments arguments) {
 
 // TICKET
 Fields end_put(SwarmAgent& agent, Arguments arguments) {
-  const auto result = agent.wait({std::stoull(arguments[0])}, kTimeout);
+  const auto result = waggle::unchecked(agent.wait({std::stoull(arguments[0])}, kTimeout));
   return reply_fields(result, write_fields);
 }
 
@@ -253,7 +253,8 @@ Fields task_done(SwarmAgent& agent, Arguments arguments) {
 
 // KEY TIMEOUT_MS
 Fields synchronize(SwarmAgent& agent, Arguments arguments) {
-  const auto result = agent.synchronize({arguments[0]}, {.timeout = millis(arguments[1])});
+  const auto result =
+      waggle::unchecked(agent.synchronize({arguments[0]}, {.timeout = millis(arguments[1])}));
   return reply_fields(result, [](const waggle::SyncResult& round) {
     return R"("outcome":)" + json_string(name_of(round.outcome));
   });
