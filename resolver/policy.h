@@ -109,7 +109,7 @@ struct Policy {
     return uses(Strategy::kMerge) || uses(Strategy::kCrdt) || uses(Strategy::kCustom);
   }
   [[nodiscard]] std::uint32_t history_kept() const {
-    return history.value_or(uses(Strategy::kMerge) ? 16 : 0);
+    return history.value_or(uses(Strategy::kMerge) || uses(Strategy::kManual) ? 16 : 0);
   }
   [[nodiscard]] std::uint32_t weight_of(const AgentId& agent) const {
     const auto found = weights.find(agent.value());

@@ -224,8 +224,8 @@ const PolicySetting kPolicySettings[] = {
        return {};
      }},
     {"history", "16",
-     "Number of earlier versions kept per key, 0 to 64. Default: 16 with \"merge\", otherwise\n"
-     "0.",
+     "Number of earlier versions kept per key, 0 to 64. Default: 16 with \"merge\" or\n"
+     "\"manual\", otherwise 0.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_whole(raw, 0, 64), policy.history);
      }},

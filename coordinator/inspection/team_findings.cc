@@ -274,8 +274,10 @@ void find_parked_conflicts(Diagnosis& diagnosis) {
     finding.advice = "Compare the sides, and resolve the conflict with one of them.";
     finding.commands = {diagnosis.command("conflict show", id)};
     if (diagnosis.may(Act::kWrite, key) && context.swarm.claims.table().over(key) == nullptr)
-      finding.commands.push_back(diagnosis.command(
-          "conflict resolve", id, shell_option("--take", side_name(conflict->sides.size() - 1))));
+      finding.commands.push_back(
+          diagnosis.command("conflict resolve", id,
+                            shell_option("--if-state", state_of(*conflict)) + ' ' +
+                                shell_option("--take", side_name(conflict->sides.size() - 1))));
     diagnosis.add(std::move(finding));
   }
 }

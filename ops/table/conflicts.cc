@@ -103,14 +103,26 @@ Result<SettleOp> settlement_of(const Arguments& arguments, const ParkedConflict&
                             side_name(conflict.sides.size() - 1), printable(take, 64)));
 }
 
+// Without a state, the caller is only known to have seen the sides that were parked at first.
+Status check_sides_seen(const Arguments& arguments, const ParkedConflict& conflict) {
+  if (arguments.has("if_state")) return check_state(conflict, arguments.text("if_state"));
+  for (std::size_t i = 1; i < conflict.sides.size(); ++i)
+    if (conflict.sides[i].wall_millis != conflict.parked_wall_millis)
+      return failed(
+          Code::kConflict,
+          fmt::format("side {0} of conflict {1} was added or replaced after it was parked; read it "
+                      "(waggle conflict show {1}), and pass its state as --if-state",
+                      side_name(i), text_of(conflict.id)));
+  return {};
+}
+
 Result<Reply> call_conflict_resolve(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
   const auto conflict = find_conflict(executor.client(), arguments.text("conflict"),
                                       executor.options().timeout_millis);
   if (!conflict) return std::unexpected(conflict.error());
-  if (arguments.has("if_state"))
-    if (const Status same = check_state(*conflict, arguments.text("if_state")); !same)
-      return std::unexpected(same.error());
+  if (const Status seen = check_sides_seen(arguments, *conflict); !seen)
+    return std::unexpected(seen.error());
   const auto op = settlement_of(arguments, *conflict);
   if (!op) return std::unexpected(op.error());
   Entry entry{conflict->key, {}, *op, {}};
@@ -169,7 +181,7 @@ std::vector<Operation> conflict_rows() {
             {"if_version", kNatural, "--if-version VERSION",
              "Resolve only if the key has this version"},
             {"if_state", kString, "--if-state STATE",
-             "Resolve only if no side was added or replaced since the conflict had this state"},
+             "The conflict's state as you read it; required once a side was added or replaced"},
             token_parameter()},
        .example = R"({"conflict":"C1","take":"B"})",
        .cli_example = "C1 --take B",

@@ -23,6 +23,8 @@ class ConflictState(program.Case):
             refused = self.expect(4, "conflict", "resolve", "C1", "--take", take,
                                   "--if-state", state)
             self.assertIn("has changed since it was read", refused.stderr)
+            self.assertIn("--if-state", self.expect(4, "conflict", "resolve", "C1",
+                                                    "--take", take).stderr)
 
         shown = self.json("conflict", "show", "C1")
         self.assertEqual([(side["side"], side["value"]) for side in shown["sides"]],
@@ -33,6 +35,21 @@ class ConflictState(program.Case):
         record = self.json("state", "get", "plan")
         self.assertEqual(record["value"], "second")
         self.assertNotIn("~state", record["metadata"])
+
+    def test_a_side_that_was_replaced_after_it_was_shown_is_not_taken(self) -> None:
+        self.serve(config=MANUAL)
+        self.out("state", "put", "plan", "north")
+        ada = self.attached_agent("ada")
+        ada.ask(id=1, op="get", key="plan", at_least=1)
+        self.out("state", "put", "plan", "south")
+        ada.ask(id=2, op="put", key="plan", value="west")
+        self.assertIn("west", self.out("conflict", "show", "C1"))
+        ada.ask(id=3, op="put", key="plan", value="jump")
+        self.assertIn("side B", self.expect(4, "conflict", "resolve", "C1", "--take", "B").stderr)
+        self.assertEqual(self.out("state", "get", "plan"), "south")
+        state = self.json("conflict", "show", "C1")["state"]
+        self.out("conflict", "resolve", "C1", "--take", "B", "--if-state", state)
+        self.assertEqual(self.out("state", "get", "plan"), "jump")
 
 
 if __name__ == "__main__":

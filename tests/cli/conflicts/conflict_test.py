@@ -12,6 +12,7 @@ POLICIES = """
 [[policy]]
 prefix = "hand/"
 strategy = "manual"
+history = 0
 [[policy]]
 prefix = "plan/"
 strategy = "merge"
@@ -19,7 +20,6 @@ otherwise = "manual"
 [[policy]]
 prefix = "both/"
 strategy = "manual"
-history = 4
 [[policy]]
 prefix = "keep/"
 strategy = "keep"
@@ -82,13 +82,14 @@ class Conflicts(program.Case):
         self.assertIn("from b\n>>>>>>> B", self.out("conflict", "diff", "C1"))
         self.assertEqual(self.json("conflict", "ls", "plan/*")["conflicts"], [])
 
-        self.expect(1, "conflict", "resolve", "C1", "--take", "Z")
+        seen = ("--if-state", conflict["state"])
+        self.expect(1, "conflict", "resolve", "C1", "--take", "Z", *seen)
         self.expect(2, "conflict", "resolve", "C1")
         self.assertIn("common ancestor: (unknown", shown)
-        done = self.expect(4, "conflict", "resolve", "C1", "--take", "merged")
+        done = self.expect(4, "conflict", "resolve", "C1", "--take", "merged", *seen)
         self.assertIn("no retained common ancestor", done.stderr)
-        self.expect(4, "conflict", "resolve", "C1", "--take", "B", "--if-version", "1")
-        self.out("conflict", "resolve", "1", "--take", "B")
+        self.expect(4, "conflict", "resolve", "C1", "--take", "B", "--if-version", "1", *seen)
+        self.out("conflict", "resolve", "1", "--take", "B", *seen)
         self.assertEqual(self.out("state", "get", "hand/k"), "from b")
         record = self.json("state", "get", "hand/k")
         self.assertEqual((record["writer"], record["metadata"]["settled"]),
@@ -107,9 +108,10 @@ class Conflicts(program.Case):
         shown = self.out("conflict", "show", "C1")
         self.assertIn("A (replaced)", shown)
         self.assertIn("seen by nobody", shown)
-        self.expect(4, "conflict", "resolve", "C1", "--take", "A")
+        take = ("conflict", "resolve", "C1", "--take", "A", "--if-state", reply["state"])
+        self.expect(4, *take)
         self.assertEqual(self.out("state", "get", "hand/k"), "seen by nobody")
-        self.out("conflict", "resolve", "C1", "--take", "A", "--if-version", newer)
+        self.out(*take, "--if-version", newer)
         self.assertEqual(self.out("state", "get", "hand/k"), "from a")
 
     def test_conflicts_survive_a_restart_and_can_be_dismissed_or_given_a_value(self):
@@ -117,7 +119,8 @@ class Conflicts(program.Case):
         coordinator = self.json("conflict", "ls")["conflicts"]
         self.serve_again()
         self.assertEqual(self.json("conflict", "ls")["conflicts"], coordinator)
-        self.out("conflict", "resolve", "C1", "--value", "by hand")
+        self.out("conflict", "resolve", "C1", "--value", "by hand",
+                 "--if-state", coordinator[0]["state"])
         self.assertEqual(self.out("state", "get", "hand/k"), "by hand")
 
     def serve_again(self):

@@ -118,7 +118,8 @@ class Reports(RobotCase):
         for position in 1, 2, 3:
             self.assertEqual(self.report(key, {"position": position, "battery": 99}), "parked")
         [conflict] = self.json("conflict", "ls")["conflicts"]
-        self.out("conflict", "resolve", conflict["conflict"], "--take", "B")
+        self.out("conflict", "resolve", conflict["conflict"], "--take", "B",
+                 "--if-state", conflict["state"])
         self.assertEqual(self.value(key), {"position": 3, "battery": 99})
 
     def test_under_vector_a_refused_report_abstains_until_it_changes_also_after_a_restart(self):

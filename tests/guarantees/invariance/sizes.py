@@ -167,7 +167,8 @@ class SizedSwarm:
         self._tokens[key] = grant["token"]
 
     def take_parked(self, key):
-        codes = [self._rival.ask("conflict_resolve", conflict=one["conflict"], take="B").get("code")
+        codes = [self._rival.ask("conflict_resolve", conflict=one["conflict"], take="B",
+                                 if_state=one["state"]).get("code")
                  for one in self._rival.ask("conflict_list", glob=key)["conflicts"]]
         return {"codes": codes, "state": self._state(key)}
 

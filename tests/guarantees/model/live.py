@@ -253,6 +253,7 @@ class LiveSwarm:
             case {"conflict": ConflictOf(key), **rest}:
                 parked = self._query("conflict_list", glob=key)["conflicts"]
                 return {"conflict": parked[0]["conflict"] if parked else "C999999",
+                        "if_state": parked[0]["state"] if parked else "0",
                         "if_version": self._resolve(VersionAfter(key, max(self._after))), **rest}
             case dict():
                 return {name: self._resolve(one) for name, one in value.items()}
