@@ -191,6 +191,7 @@ await scenario(
     await site.sees("Resolved C1", "[role=status]");
     assert.equal(site.stored("plan1"), "south");
 
+    await site.click("link", "plan2");
     await site.sees("Conflict C2");
     await page.getByText("Write a different value").click();
     const editor = page.getByLabel("New value");
@@ -205,6 +206,43 @@ await scenario(
     assert.equal(site.stored("plan2"), '{"id":9007199254740993,"n":3}');
   },
 );
+
+await scenario("a choice applies only to the conflict that was chosen", async (site, page) => {
+  await site.serve(POLICIES);
+  const agents = [await site.agent("ada"), await site.agent("bob")];
+  const park = async (key, ancestor, current, other) => {
+    const { revision } = await agents[0]("put", { key, value: ancestor });
+    await agents[1]("get", { key, at_least: revision });
+    await agents[0]("put", { key, value: current });
+    await agents[1]("offer", { key, value: other });
+    await agents[1]("sync", { keys: [key], timeout: "60s" });
+  };
+  await park("plan1", "old", "north", "south");
+  await park("plan2", "old", "a\r\nb\r\nc", "other");
+  await park("plan3", { a: 1, b: 1 }, { a: 2, b: 1 }, { a: 1, b: 2 });
+  const takeB = page.getByRole("button", { name: "Take B" });
+  await site.open("conflicts");
+  await site.sees("Conflict C1");
+  await page.getByLabel("Filter by key").fill("plan2");
+  await takeB.waitFor({ state: "detached" });
+  await page.getByLabel("Filter by key").fill("");
+  await takeB.click();
+  await page.getByRole("link", { name: "plan1" }).first().waitFor({ state: "detached" });
+  await page.waitForResponse("**/conflict_page*");
+  assert.equal(await takeB.count(), 0);
+
+  await site.click("link", "plan2");
+  await page.getByText("Write a different value").click();
+  await page.getByLabel("New value").fill("a\nB\nc");
+  await site.click("button", "Resolve with this value");
+  await site.sees("Resolved C2", "[role=status]");
+  assert.equal(site.stored("plan2"), "a\r\nB\r\nc");
+
+  await site.click("link", "plan3");
+  await site.click("button", "Merge the sides");
+  await site.sees("Resolved C3", "[role=status]");
+  assert.equal(site.stored("plan3"), '{"a":2,"b":2}');
+});
 
 await scenario("tasks and maps follow the chosen swarm", async (site, page) => {
   await site.serve();

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 
-import { diffLines } from "./diff.js";
+import { diffLines, withLineEndings } from "./diff.js";
 import { valueText } from "./format.js";
 import { escapeInvisible } from "./invisible.js";
 import { quantile, swarmSeries } from "./series.js";
@@ -23,6 +23,18 @@ test("a diff reproduces both texts", () => {
       assert.deepEqual([without(lines, "added"), without(lines, "removed")], [before, after]);
     }
   }
+});
+
+test("an edit keeps the line endings", () => {
+  for (const [original, edited, expected] of [
+    ["a\r\nb\r\n", "a\nx\nb\nc\n", "a\r\nx\r\nb\r\nc\r\n"],
+    ["a\r\nb", "x\na\nb\nc", "x\r\na\r\nb\r\nc"],
+    ["a\r\nb\nc\rd\n", "A\nB\nc\nd\n", "A\r\nB\nc\rd\n"],
+    ["a\nb\r\nc\n", "b\nc\n", "b\r\nc\n"],
+    ["", "a\nb", "a\nb"],
+    ["a\r\n", "", ""],
+  ])
+    assert.equal(withLineEndings(original, edited), expected);
 });
 
 test("a diff keeps the lines between changes", () => {

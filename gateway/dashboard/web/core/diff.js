@@ -54,3 +54,22 @@ export function diffLines(beforeText, afterText) {
     ...mark("same", before.slice(before.length - tail)),
   ];
 }
+
+/**
+ * Restores the line endings that a text area has turned into LF. An edited line keeps its ending,
+ * and a new line gets that of the line before it.
+ * @type {(original: string, edited: string) => string}
+ */
+export function withLineEndings(original, edited) {
+  const endings = original.match(/\r\n?|\n/g) ?? [];
+  const parts = [];
+  let passed = 0; // lines of the original
+  let reused = 0; // of those, the lines whose endings are no longer available
+  for (const { kind, text } of diffLines(original.replace(/\r\n?/g, "\n"), edited)) {
+    if (kind !== "added") passed++;
+    if (kind === "removed") continue;
+    reused = kind === "same" ? passed : Math.min(reused + 1, passed);
+    parts.push(text, endings[Math.max(reused - 1, 0)] ?? endings.at(-1) ?? "\n");
+  }
+  return parts.slice(0, -1).join("");
+}

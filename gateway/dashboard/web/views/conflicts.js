@@ -1,9 +1,10 @@
 // Parked conflicts, with their sides next to each other.
 
+import { withLineEndings } from "../core/diff.js";
 import { h } from "../core/dom.js";
 import { valueText, words } from "../core/format.js";
 import { ONCE, query } from "../core/queries.js";
-import { linkWith, route, setParams } from "../core/route.js";
+import { route, setParams } from "../core/route.js";
 import { act, actionButton } from "../ui/actions.js";
 import { filters, listing, pageArgs } from "../ui/listing.js";
 import { diffBlock, valueBlock } from "../ui/values.js";
@@ -22,9 +23,6 @@ import {
 } from "../ui/widgets.js";
 
 /** @typedef {(choice: {take: string} | {value: string}) => Promise<void>} Resolve */
-
-/** The address of a conflict that stays listed until the next refresh, but must not reopen. */
-let lastResolved = "";
 
 /** @type {(side: Side, base: TypedValue, resolve: Resolve) => VNode} */
 function sideCard(side, base, resolve) {
@@ -66,7 +64,7 @@ function otherChoices({ sides }, resolve) {
         {},
         h("summary", {}, "Write a different value"),
         textForm(
-          (value) => resolve({ value }),
+          (value) => resolve({ value: withLineEndings(valueText(editable), value) }),
           h("label.field", {}, "New value", editor),
           h("button", {}, "Resolve with this value"),
         ),
@@ -84,8 +82,7 @@ function details(conflict, current) {
     // The write fails if the key no longer has the version on screen, or the sides have changed.
     const args = { conflict: id, if_version: version, if_state: conflict.state, ...choice };
     if (!(await act("conflict_resolve", args, `Resolved ${id} on ${key}.`))) return;
-    lastResolved = linkWith({ id });
-    if (route().params.id === id) setParams({ id: "" });
+    if (route().params.id === id) setParams({ id: "", resolved: id });
   };
   return h(
     "div.stack",
@@ -117,10 +114,11 @@ function details(conflict, current) {
 }
 
 export function conflicts() {
-  const { id, match } = route().params;
+  const { id, match, resolved } = route().params;
   const page = query("conflict_page", pageArgs(), { keep: Boolean(match) });
-  const first = page.data?.items.find((row) => linkWith({ id: row.conflict }) !== lastResolved);
-  if (!id && first) setParams({ id: first.conflict });
+  const listed = page.data?.items.map((row) => row.conflict) ?? [];
+  // After a resolution, opening the next conflict would put its buttons under the pointer.
+  if (!id && !resolved && listed.length) setParams({ id: listed[0] });
   const list = listing(page, {
     idOf: (row) => row.conflict,
     columns: {
@@ -132,6 +130,7 @@ export function conflicts() {
   // Not polled: a choice must apply to the values that the user has read.
   const selected =
     id &&
+    (!match || listed.includes(id)) &&
     loaded(query("conflict_show", { conflict: id }, ONCE), (conflict) =>
       loaded(query("get", { key: conflict.key }, ONCE), (current) => details(conflict, current)),
     );
