@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <waggle/consensus.h>
-#include <waggle/realtime_types.h>
+#include <waggle/realtime.h>
 #include <waggle/types.h>
 
 #include "bindings/cpp/convert.h"

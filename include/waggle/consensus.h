@@ -121,6 +121,8 @@ struct ProposalView {
   std::string not_applied = {};                                  // why
   std::uint64_t version = 0;                                     // of its record
 };
+// See waggle/types.h.
+[[nodiscard]] Expected<ProposalView> unchecked(Expected<ProposalView> proposal);
 
 class ConsensusManager {
  public:

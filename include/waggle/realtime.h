@@ -22,6 +22,9 @@ namespace waggle {
 
 class SwarmAgent;
 
+// See waggle/types.h.
+[[nodiscard]] Expected<realtime::Answer> unchecked(Expected<realtime::Answer> update);
+
 class Realtime {
  public:
   // As for apply(), a refusal by the authority is a Failure with `update`.

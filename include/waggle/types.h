@@ -286,8 +286,6 @@ struct SyncResult {
 //   if (auto round = unchecked(agent->synchronize({"plan"}))) log(round->outcome, round->missing);
 [[nodiscard]] Expected<WriteResult> unchecked(Expected<WriteResult> write);
 [[nodiscard]] Expected<SyncResult> unchecked(Expected<SyncResult> round);
-[[nodiscard]] Expected<ProposalView> unchecked(Expected<ProposalView> proposal);
-[[nodiscard]] Expected<realtime::Answer> unchecked(Expected<realtime::Answer> update);
 // The reverse, for a result that a callback received. The calls that wait have applied it already.
 [[nodiscard]] Expected<WriteResult> checked(Expected<WriteResult> write);
 [[nodiscard]] Expected<SyncResult> checked(Expected<SyncResult> round);
