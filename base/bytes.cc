@@ -71,7 +71,7 @@ std::uint64_t ByteReader::fixed64() {
 }
 
 std::string_view ByteReader::element() {
-  const std::string_view bytes = string(limits::kObjectElementBytes);
+  const std::string_view bytes = string(limits::kValueBytes);
   if (bytes.size() <= element_limit(bytes)) return bytes;
   fail(fmt::format("expected at most {} bytes in an element, got {}", element_limit(bytes),
                    bytes.size()));

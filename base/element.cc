@@ -21,6 +21,15 @@ std::string string_in(std::string element) {
   return *json->text();
 }
 
+std::size_t element_limit(std::string_view element) {
+  if (!element.starts_with(kObjectElementTag)) return limits::kElementBytes;
+  std::size_t limit = limits::kObjectElementBytes + kObjectElementTag.size();
+  if (object_in(element)) return limit;
+  for (std::size_t at = element.find('\\'); at < element.size(); at = element.find('\\', at + 2))
+    limit += element.substr(at).starts_with("\\u") ? 5 : 1;
+  return limit + 2;
+}
+
 bool is_binary_element(const Json& element) {
   const Json* base64 = element.find("base64");
   return base64 != nullptr && base64->text() != nullptr && element.object()->size() == 1;

@@ -36,10 +36,7 @@ inline constexpr std::string_view kObjectElementTag = "\xFFjson:";
 [[nodiscard]] bool is_binary_element(const Json& element);
 [[nodiscard]] Json element_json(const std::string& element);
 
-// The size limit for an element of this kind.
-[[nodiscard]] inline std::size_t element_limit(std::string_view element) {
-  return element.starts_with(kObjectElementTag) ? limits::kObjectElementBytes
-                                                : limits::kElementBytes;
-}
+// The size limit for this element. The tag, and a string's quotes and escapes, are free.
+[[nodiscard]] std::size_t element_limit(std::string_view element);
 
 }  // namespace waggle

@@ -7,6 +7,11 @@
 namespace waggle {
 
 std::unexpected<Error> failed(Code code, std::string text) {
+  // Only quoted input makes a text this long. The explanation is before or after the quotation.
+  constexpr std::size_t kTextBytesMax = std::size_t{16} << 10;
+  constexpr std::size_t kEndBytes = 300;
+  if (text.size() > kTextBytesMax)
+    text = text.substr(0, kEndBytes) + "..." + text.substr(text.size() - kEndBytes);
   return std::unexpected(Error{code, to_utf8(std::move(text))});
 }
 

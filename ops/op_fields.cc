@@ -14,7 +14,11 @@ namespace waggle::cli {
 namespace {
 
 Result<std::string> element_of(const Json& item) {
-  if (item.text() != nullptr) return string_element(*item.text());
+  if (const std::string* text = item.text()) {
+    const Status fits =
+        text->empty() ? Status() : check_length("element", *text, limits::kObjectElementBytes);
+    return fits ? Result<std::string>(string_element(*text)) : std::unexpected(fits.error());
+  }
   if (item.object() == nullptr) return wrong_type("elements", "strings or objects", item);
   if (!is_binary_element(item)) return object_element(item.canonical());
   return from_base64(*item.find("base64")->text());
@@ -77,6 +81,8 @@ Result<Register> register_of(const Json& object) {
     if (type == "json") {
       const auto parsed = parse_json(*bytes);
       if (!parsed) return wrong("\"base64\": not valid JSON: " + parsed.error().text);
+      if (nesting_of(*parsed) > kJsonNestingMax)
+        return wrong(fmt::format("\"base64\": nested deeper than {} levels", kJsonNestingMax));
       return Register{ContentType::kJson, parsed->canonical()};
     }
     if (type == "text" && !is_utf8(*bytes))

@@ -209,6 +209,10 @@ Status Parameter::check(const Json& value) const {
   if (type == ParameterType::kNames && allows_empty && value == Json(Json::Array())) return {};
   if (!rule_for(type).accepts(value))
     return wrong(fmt::format("expected {}, found {}", type_text(), printable(value.dump(), 64)));
+  // Elements are in a list, and the values of writes in a list of objects.
+  const std::size_t around = type == ParameterType::kWrites ? 2 : type == ParameterType::kElements;
+  if (nesting_of(value) > kJsonNestingMax + around)
+    return wrong(fmt::format("nested deeper than {} levels", kJsonNestingMax));
   if (type == ParameterType::kKey) return check_key(*value.text());
   if (type == ParameterType::kKeys) {
     for (const Json& key : *value.array())

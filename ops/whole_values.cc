@@ -25,16 +25,6 @@ namespace {
 // Leaves room for the request that carries the record to an import.
 constexpr std::size_t kExportNestingMax = kJsonNestingMax - 8;
 
-std::size_t nesting_of(const Json& json) {
-  if (json.array() == nullptr && json.object() == nullptr) return 0;
-  std::size_t deepest = 0;
-  if (const Json::Array* items = json.array())
-    for (const Json& item : *items) deepest = std::max(deepest, nesting_of(item));
-  if (const Json::Object* members = json.object())
-    for (const auto& [name, member] : *members) deepest = std::max(deepest, nesting_of(member));
-  return deepest + 1;
-}
-
 constexpr std::array<std::string_view, 7> kImportMembers = {
     "key", "type", "value", "base64", "encoded", "metadata", "absent"};
 // These say where a line of `state export` or `tail` came from.

@@ -12,19 +12,33 @@
 
 #include "base/json/json_number.h"
 #include "base/limits.h"
+#include "base/text.h"
 
 namespace waggle {
 namespace {
 
-class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
+// The parser refuses a number that overflows its floating-point type, even an integer.
+using WideJson = nlohmann::basic_json<std::map, std::vector, std::string, bool, std::int64_t,
+                                      std::uint64_t, long double>;
+constexpr std::size_t kIntegerBytesMax = 4'096;
+constexpr std::size_t kCallNestingMax = kJsonNestingMax + 8;
+
+class TreeBuilder final : public nlohmann::json_sax<WideJson> {
  public:
+  explicit TreeBuilder(std::size_t levels) : levels_(levels) {}
+
   bool null() override { return add({}); }
   bool boolean(bool value) override { return add({value}); }
   bool number_integer(number_integer_t value) override { return add(value); }
   bool number_unsigned(number_unsigned_t value) override { return add(value); }
-  bool number_float(number_float_t value, const string_t& text) override {
+  bool number_float(number_float_t wide, const string_t& text) override {
     // The parser reports integers beyond 64 bits here too.
-    if (text.find_first_of(".eE") == string_t::npos) return add({Json::Number{text}});
+    if (text.find_first_of(".eE") == string_t::npos)
+      return text.size() <= kIntegerBytesMax ? add({Json::Number{text}}) : fail_range(text);
+    double value = 0;  // narrowing `wide` would round twice
+    if (std::from_chars(text.data(), text.data() + text.size(), value).ec != std::errc() &&
+        std::abs(wide) > 1)
+      return fail_range(text);
     Json number(value);
     const bool exact = equal_json_numbers(number.number()->text, text);
     return add(exact ? std::move(number) : Json{Json::Number{text}});
@@ -35,15 +49,16 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
   bool start_array(std::size_t) override { return open({Json::Array{}}); }
   bool key(string_t& name) override {
     if (open_.back().value.object()->contains(name))
-      return fail(fmt::format("duplicate member \"{}\" in an object", name));
+      return fail(fmt::format("duplicate member \"{}\" in an object", printable(name, 64)));
     open_.back().name = std::move(name);
     return true;
   }
   bool end_object() override { return close(); }
   bool end_array() override { return close(); }
-  bool parse_error(std::size_t position, const std::string&,
-                   const nlohmann::json::exception& why) override {
-    return fail(fmt::format("{} (byte {})", reason_of(why.what()), position));
+  bool parse_error(std::size_t position, const std::string& token,
+                   const WideJson::exception& why) override {
+    if (dynamic_cast<const WideJson::out_of_range*>(&why) != nullptr) return fail_range(token);
+    return fail(fmt::format("{} (byte {})", printable(reason_of(why.what()), 256), position));
   }
 
   Json root;
@@ -66,6 +81,12 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
     error = std::move(text);
     return false;
   }
+  bool fail_range(std::string_view number) {
+    return fail(
+        fmt::format("{} is out of range: an integer can have {} characters, and another number "
+                    "must fit a double",
+                    printable(number, 32), kIntegerBytesMax));
+  }
   bool add(Json value) {
     if (open_.empty()) {
       root = std::move(value);
@@ -77,7 +98,7 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
     return true;
   }
   bool open(Json value) {
-    if (open_.size() >= kJsonNestingMax)
+    if (open_.size() >= levels_)
       return fail(fmt::format("nested deeper than {} levels", kJsonNestingMax));
     open_.push_back({std::move(value), {}});
     return true;
@@ -88,24 +109,29 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
     return add(std::move(value));
   }
 
+  std::size_t levels_;
   std::vector<Open> open_;
 };
 
-}  // namespace
-
-Result<Json> parse_json(std::string_view text) {
+Result<Json> parse_levels(std::string_view text, std::size_t levels) {
   // To the parser below it would be the end of the text.
   if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
     return failed(Code::kRejected,
                   fmt::format("expected UTF-8 text, found a NUL byte (byte {})", at + 1));
-  TreeBuilder builder;
-  if (!nlohmann::json::sax_parse(text, &builder)) return failed(Code::kRejected, builder.error);
+  TreeBuilder builder(levels);
+  if (!WideJson::sax_parse(text, &builder)) return failed(Code::kRejected, builder.error);
   return std::move(builder.root);
 }
 
+}  // namespace
+
+Result<Json> parse_json(std::string_view text) {
+  return parse_levels(text, kCallNestingMax);
+}
+
 Result<Json> read_json(std::istream& in) {
-  TreeBuilder builder;
-  if (!nlohmann::json::sax_parse(in, &builder, nlohmann::json::input_format_t::json, false))
+  TreeBuilder builder(kCallNestingMax);
+  if (!WideJson::sax_parse(in, &builder, WideJson::input_format_t::json, false))
     return failed(Code::kRejected, builder.error);
   return std::move(builder.root);
 }
@@ -114,7 +140,7 @@ Result<Json> parse_json_document(std::string_view text) {
   if (text.size() > limits::kValueBytes)
     return failed(Code::kRejected, fmt::format("{} bytes of JSON, expected at most {}", text.size(),
                                                limits::kValueBytes));
-  return parse_json(text);
+  return parse_levels(text, kJsonNestingMax);
 }
 
 Json json_or_text(std::string_view text) {

@@ -26,7 +26,7 @@
 
 namespace waggle {
 
-// Deeper nesting is refused.
+// A value with deeper nesting is refused.
 inline constexpr std::size_t kJsonNestingMax = 64;
 
 // Constructors and special members are out of line, because the front ends use them everywhere.
@@ -116,9 +116,10 @@ class Json {
   return parent != nullptr ? parent->find(name) : nullptr;
 }
 
-// One JSON text, whose size the caller bounds. Errors: kRejected with what came and at which byte.
+// One JSON text, whose size the caller bounds. It may have 8 more levels than a value, for the call
+// or reply around one. Errors: kRejected with what came and at which byte.
 [[nodiscard]] Result<Json> parse_json(std::string_view text);
-// The same for a text of at most limits::kValueBytes.
+// The same for a value, of at most limits::kValueBytes and kJsonNestingMax levels.
 [[nodiscard]] Result<Json> parse_json_document(std::string_view text);
 // Takes the next of a sequence of JSON values from the stream, whose size the caller bounds.
 [[nodiscard]] Result<Json> read_json(std::istream& in);
@@ -133,6 +134,8 @@ class Json {
 // unchanged, and so is a number that would become 0 or keep fewer than two places.
 [[nodiscard]] Json without_rounding_error(Json number);
 
+// The number of levels: 0 for a scalar, 1 for [].
+[[nodiscard]] std::size_t nesting_of(const Json& json);
 // What it counts against the byte limit of a queue: its strings, and a fixed cost for each value.
 [[nodiscard]] std::size_t json_bytes(const Json& json);
 

@@ -245,6 +245,16 @@ void ObjectWriter::add_json(std::string_view name, std::string_view json) {
   text_.append(name).append("\":").append(json);
 }
 
+std::size_t nesting_of(const Json& json) {
+  if (json.array() == nullptr && json.object() == nullptr) return 0;
+  std::size_t deepest = 0;
+  if (const Json::Array* items = json.array())
+    for (const Json& item : *items) deepest = std::max(deepest, nesting_of(item));
+  if (const Json::Object* members = json.object())
+    for (const auto& [name, member] : *members) deepest = std::max(deepest, nesting_of(member));
+  return deepest + 1;
+}
+
 std::size_t json_bytes(const Json& json) {
   constexpr std::size_t kMapNodeBytes = 4 * sizeof(void*);  // three links and a color
   std::size_t bytes = sizeof json;

@@ -29,7 +29,7 @@ bool passes(ContentType content, std::string_view input, std::size_t piece_bytes
 void try_input(const std::uint8_t* data, std::size_t size) {
   const auto input =
       std::string_view(reinterpret_cast<const char*>(data), size).substr(0, kInputBytesMax);
-  const Result<Json> parsed = parse_json(input);
+  const Result<Json> parsed = parse_json_document(input);
   const bool is_json = passes(ContentType::kJson, input, kInputBytesMax);
   if (parsed || !parsed.error().text.starts_with("duplicate member"))
     WAGGLE_CHECK(is_json == parsed.has_value());
