@@ -20,6 +20,8 @@ namespace waggle {
 [[nodiscard]] std::string lower_case(std::string_view text);
 // Empty if a '%' starts no escape. The result need not be UTF-8.
 [[nodiscard]] std::optional<std::string> percent_decode(std::string_view text);
+// The number of bytes to insert, delete, replace or swap with a neighbor to get from `a` to `b`.
+[[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
 // 1..max bytes. `what` names the text in the error.
 [[nodiscard]] Status check_length(std::string_view what, std::string_view text, std::size_t max);

@@ -8,9 +8,6 @@
 
 namespace waggle::cli {
 
-// Letters to insert, delete, replace or swap with their neighbour to get from `a` to `b`.
-[[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
-
 // The nearest of `known`, the first one among equals; empty when none is near enough to be meant.
 [[nodiscard]] std::string nearest(std::string_view name, const std::vector<std::string>& known);
 

@@ -33,11 +33,12 @@ enum class Operand : std::uint8_t {
   kTypes,
   kPattern,
   kDialect,
-  kSchema,
+  kSchema,  // this and the later ones hold subschemas
   kSchemaList,
   kTuple,
   kItems,
   kSchemaMap,
+  kDefinitions,
   kPatternMap,
   kNamesMap,
   kDependencies,
@@ -53,10 +54,11 @@ struct Keyword {
 constexpr Keyword kKeywords[] = {
     {"$anchor", Operand::kString, false, Draft::k2020},
     {"$comment", Operand::kString},
-    {"$defs", Operand::kSchemaMap},
+    {"$defs", Operand::kDefinitions},
     {"$dynamicAnchor", Operand::kUnsupported},
     {"$dynamicRef", Operand::kUnsupported},
     {"$id", Operand::kString},
+    {"$recursiveRef", Operand::kUnsupported},
     {"$ref", Operand::kString},
     {"$schema", Operand::kDialect},
     {"$vocabulary", Operand::kUnsupported},
@@ -70,7 +72,7 @@ constexpr Keyword kKeywords[] = {
     {"contentMediaType", Operand::kString},
     {"contentSchema", Operand::kAny},
     {"default", Operand::kAny},
-    {"definitions", Operand::kSchemaMap},
+    {"definitions", Operand::kDefinitions},
     {"dependencies", Operand::kDependencies, true},
     {"dependentRequired", Operand::kNamesMap, false, Draft::k2020},
     {"dependentSchemas", Operand::kSchemaMap, true, Draft::k2020},
@@ -125,6 +127,36 @@ constexpr Keyword kKeywords[] = {
     {"decimalString", Operand::kBoolean},
 };
 
+const Keyword* find_keyword(std::string_view name) {
+  const auto* keyword = std::ranges::find(kKeywords, name, &Keyword::name);
+  return keyword != std::end(kKeywords) ? keyword : nullptr;
+}
+
+// The keyword that an unknown name is probably meant to be, or empty. Ordinary words such as "note"
+// and "comment" are close to the short keywords and to "$comment".
+std::string_view misspelled_keyword(const std::string& name) {
+  if (name == "min" || name == "max") return name == "min" ? "minimum" : "maximum";
+  if (name.starts_with("x-") || name.size() > 32) return {};
+  for (std::size_t edits = 0; edits <= 2; ++edits)
+    for (const Keyword& keyword : kKeywords)
+      if (keyword.name.size() >= 4 * edits && keyword.name != "$comment" &&
+          edit_distance(lower_case(name), lower_case(keyword.name)) == edits)
+        return keyword.name;
+  return {};
+}
+
+// True for an object of schemas that is no schema itself, such as {"title":{"type":"string"}}.
+bool is_group_of_schemas(const Json& json) {
+  bool is_group = false;
+  if (json.object() == nullptr) return false;
+  for (const auto& [name, member] : *json.object()) {
+    if (member.object() == nullptr) return false;
+    const Keyword* const keyword = find_keyword(name);
+    is_group = is_group || keyword == nullptr || keyword->operand < Operand::kSchema;
+  }
+  return is_group;
+}
+
 std::unexpected<Error> invalid_at(std::string_view location, std::string_view cause) {
   return failed(Code::kRejected, fmt::format("{}: {}", printable(location, 200), cause));
 }
@@ -173,8 +205,9 @@ class SchemaReader {
 
   Result<SchemaDocument> run() {
     Status valid = read_schema(*document_.root, "#", std::nullopt);
+    for (std::size_t i = 0; valid && i < document_.subschemas.size(); ++i)
+      valid = resolve_reference(i);
     const std::size_t count = document_.subschemas.size();
-    for (std::size_t i = 0; valid && i < count; ++i) valid = resolve_reference(i);
     visits_.resize(count);
     for (std::size_t i = 0; valid && i < count; ++i) valid = check_terminates(i, 0);
     if (!valid) return std::unexpected(valid.error());
@@ -187,6 +220,11 @@ class SchemaReader {
   using Applier = std::optional<std::size_t>;
 
   Status read_schema(const Json& source, const std::string& location, Applier applier) {
+    // A reference may have reached it before its parent.
+    if (const auto read = document_.index_of.find(&source); read != document_.index_of.end()) {
+      if (applier) in_place_[*applier].push_back(read->second);
+      return {};
+    }
     const std::size_t index = document_.subschemas.size();
     if (index == kSubschemas)
       return invalid_at(location, fmt::format("there are more than {} subschemas", kSubschemas));
@@ -201,13 +239,16 @@ class SchemaReader {
       return expect(std::holds_alternative<bool>(source.content), "a schema (an object or boolean)",
                     source, location);
     for (const auto& [name, operand] : *source.object()) {
-      if (name.starts_with("x-")) continue;
       const std::string below = json_pointer_below(location, name);
-      const auto* keyword = std::ranges::find(kKeywords, name, &Keyword::name);
-      if (keyword == std::end(kKeywords))
+      const Keyword* const keyword = find_keyword(name);
+      if (keyword == nullptr) {
+        const std::string_view meant = misspelled_keyword(name);
+        if (meant.empty()) continue;
         return invalid_at(below,
-                          "not a keyword of JSON Schema; begin the names of your own "
-                          "annotations with \"x-\"");
+                          fmt::format(R"(not a keyword of JSON Schema; write "{}", or begin )"
+                                      R"(the name of an annotation with "x-")",
+                                      meant));
+      }
       Status valid = check_draft(*keyword, source, below);
       if (valid)
         valid =
@@ -246,7 +287,7 @@ class SchemaReader {
       case Operand::kAny:
         break;
       case Operand::kUnsupported:
-        return invalid_at(location, "this keyword of draft 2020-12 is not supported");
+        return invalid_at(location, "this keyword is not supported");
       case Operand::kBoolean:
         return require(std::holds_alternative<bool>(operand.content), "true or false");
       case Operand::kString:
@@ -288,6 +329,7 @@ class SchemaReader {
         return operand.array() != nullptr ? read_list(*operand.array(), location, applier)
                                           : read_schema(operand, location, applier);
       case Operand::kSchemaMap:
+      case Operand::kDefinitions:
       case Operand::kPatternMap:
       case Operand::kNamesMap:
       case Operand::kDependencies:
@@ -310,6 +352,7 @@ class SchemaReader {
       const std::string below = json_pointer_below(location, name);
       if (name.size() > kLocationBytes)
         return invalid_at(below, fmt::format("a name cannot exceed {} bytes", kLocationBytes));
+      if (form == Operand::kDefinitions && is_group_of_schemas(member)) continue;
       const bool lists_names = form == Operand::kNamesMap ||
                                (form == Operand::kDependencies && member.array() != nullptr);
       Status valid =
@@ -346,8 +389,17 @@ class SchemaReader {
     return {};
   }
 
+  // A pointer makes a schema of any object, also in a group or under an unknown keyword.
+  Status read_target(const std::string& fragment) {
+    const auto names = parse_json_pointer(std::string_view(fragment).substr(1));
+    if (!names || by_fragment_.contains(fragment)) return {};
+    const Json* part = document_.root.get();
+    for (const std::string& name : *names) part = member_of(part, name);
+    return part != nullptr ? read_schema(*part, fragment, std::nullopt) : Status();
+  }
+
   Status resolve_reference(std::size_t index) {
-    Subschema& subschema = document_.subschemas[index];
+    const Subschema& subschema = document_.subschemas[index];
     const Json::Object* const keywords = subschema.source->object();
     if (keywords == nullptr || !keywords->contains("$ref")) return {};
     const std::string& reference = *keywords->at("$ref").text();
@@ -357,12 +409,14 @@ class SchemaReader {
       return invalid_at(location, fmt::format("'{}' is in another document, and remote references "
                                               "are not supported; copy it into \"$defs\"",
                                               printable(reference, 200)));
-    const auto target =
-        by_fragment_.find(mark < reference.size() ? decoded_fragment(reference.substr(mark)) : "#");
+    const std::string fragment =
+        mark < reference.size() ? decoded_fragment(reference.substr(mark)) : "#";
+    if (Status read = read_target(fragment); !read) return read;  // invalidates `subschema`
+    const auto target = by_fragment_.find(fragment);
     if (target == by_fragment_.end())
       return invalid_at(location,
                         fmt::format("there is no subschema '{}'", printable(reference, 200)));
-    subschema.target = target->second;
+    document_.subschemas[index].target = target->second;
     if (document_.ignores_beside_ref) in_place_[index].clear();
     in_place_[index].push_back(target->second);
     return {};

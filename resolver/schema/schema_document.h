@@ -1,6 +1,6 @@
 #pragma once
 
-// The text of a JSON Schema, checked and indexed. Every keyword in it is known and has an
+// The text of a JSON Schema, checked and indexed. Every known keyword in it has an
 // operand of the right form, every reference is resolved, and every pattern is compiled.
 
 #include <cstddef>

@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "base/text.h"
+
 namespace waggle::cli {
 namespace {
 
