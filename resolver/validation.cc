@@ -25,6 +25,16 @@ bool is_json_as_text(const Register* value) {
          parse_json_document(value->bytes).has_value();
 }
 
+// Keywords such as "required" ignore a string, so a schema that names no type would pass any
+// document that was put as text.
+bool evades(const JsonSchema& schema, const Register* value) {
+  if (value == nullptr) return false;
+  const std::size_t start = value->bytes.find_first_not_of(" \t\r\n");
+  return start != std::string::npos && std::string_view("{[").contains(value->bytes[start]) &&
+         is_json_as_text(value) && !schema.validate(Json(), 0).violation &&
+         !schema.validate(Json(false), 0).violation;
+}
+
 Status call_validator(const Validator& validator, const Key& key, const Value& value) {
   std::string cause;
   try {
@@ -47,9 +57,12 @@ SchemaCheck check_against(const JsonSchema& schema, const Value& value) {
   if (!document)
     return {failed(Code::kRejected, document.error().text + ", so the schema cannot check it")};
   const SchemaVerdict verdict = schema.validate(*document, size_of(value));
-  if (!verdict.violation) return {{}, verdict.steps};
-  std::string text = to_text(*verdict.violation);
-  if (verdict.violation->rule.ends_with("/type") && is_json_as_text(std::get_if<Register>(&value)))
+  const auto* plain = std::get_if<Register>(&value);
+  if (!verdict.violation && !evades(schema, plain)) return {{}, verdict.steps};
+  std::string text = verdict.violation
+                         ? to_text(*verdict.violation)
+                         : R"(the value is a JSON document, and the schema has no "type":"string")";
+  if (!verdict.violation || (verdict.violation->rule.ends_with("/type") && is_json_as_text(plain)))
     text +=
         "; it was written as text, so pass a JSON value instead of a string, or use --type json";
   return {failed(Code::kRejected, std::move(text)), verdict.steps};

@@ -15,6 +15,7 @@
 #include "cli/process/output.h"
 #include "cli/process/value_files.h"
 #include "features/presence/blocking.h"
+#include "ops/op_fields.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
 #include "protocol/calls/claims.h"
@@ -212,6 +213,44 @@ Result<Register> send_value(ClientExecutor& executor, const Key& key, ValueSourc
   return executor.client().store_value(key, counted, executor.options().timeout_millis);
 }
 
+// A command's value is only bytes. Without --type, JSON that replaces JSON stays JSON.
+Status keep_json_type(ClientExecutor& executor, Request& put, std::optional<ValueSource>& large) {
+  Arguments arguments = put.arguments;
+  const std::string_view name = put.operation->name;
+  if ((name != "put" && name != "setfield") || arguments.has("type")) return {};
+  const std::string text = arguments.text("value");
+  const std::size_t start = text.find_first_not_of(" \t\r\n");
+  const bool is_document = start != std::string::npos && (text[start] == '{' || text[start] == '[');
+  const Result<Json> parsed = parse_json_document(text);
+  if (large ? large->content != ContentType::kText : !parsed && !is_document) return {};
+
+  const Result<QueryResult> read = executor.query(GetQuery{{Key(arguments.text("key"))}, {}});
+  if (!read && read.error().code == Code::kNotFound) return {};
+  if (!read && read.error().code != Code::kDenied) return to_status(read);
+  Json held = read ? record_json(read->changes.at(0), arguments.texts("field")) : Json();
+  if (arguments.has("field"))
+    if (const Json* fields = held.find("fields"); fields != nullptr && !fields->array()->empty())
+      held = fields->array()->back();
+  const std::string type = read ? Arguments(std::move(held)).text("type") : "sealed";
+  if (type == "sealed" && is_document && parsed)
+    return wrong("the key cannot be read to see if it holds JSON; give --type json or --type text");
+  if (type != "json") return {};
+  if (large) {
+    large->content = ContentType::kJson;
+    return {};
+  }
+  if (!parsed)
+    return wrong(
+        fmt::format("the key holds JSON, and the value is not JSON: {}; to store it as "
+                    "text, give --type text",
+                    parsed.error().text));
+  arguments.set("type", "json");
+  arguments.set("value", *parsed);
+  Result<Request> typed = make_request(*put.operation, arguments.json());
+  if (typed) put = *std::move(typed);
+  return to_status(typed);
+}
+
 int run_connected(const Invocation& call, const CommandFunctions& functions) {
   if (functions.run != nullptr) return functions.run(call);
   if (functions.run_text != nullptr && !call.line.json) return functions.run_text(call);
@@ -296,6 +335,8 @@ int run_operation(const CommandLine& line, const Config& config) {
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
   if (request->refusal) return fail_usage(executor.execute(*request).error().text, line.json);
+  if (const Status typed = keep_json_type(executor, *request, large); !typed)
+    return fail(typed.error(), line.json);
   const auto send = std::bind_front(send_value, std::ref(executor));
   if (const Status sent = large ? upload_value(*request, *std::move(large), send) : Status(); !sent)
     return fail(sent.error(), line.json);

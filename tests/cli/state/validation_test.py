@@ -58,6 +58,36 @@ class Validation(IntervalCase):
                          {"age": -1, "name": "Ada"})
         self.out("state", "rm", "p")
 
+    def test_a_document_that_is_put_as_text_passes_only_a_schema_of_strings(self):
+        self.serve("--memory", config=policy("any", {"required": ["name"]})
+                   + policy("text", {"type": ["string", "null"]}))
+        self.assertIn("use --type json", self.expect(1, "state", "put", "any", "{}").stderr)
+        self.refused(ask(self.attached_agent("ada"), "put", key="any", value="[]"), "as text")
+        self.out("state", "put", "any", "[draft]")
+        self.out("state", "put", "text", "{}")
+
+    def test_unknown_keywords_are_ignored_and_definitions_can_be_grouped(self):
+        words = "note comment name units version nullable enumNames markdownDescription".split()
+        schema = {
+            "properties": {"a": {"$ref": "#/definitions/shared/title"},
+                           "b": {"$ref": "#/components/list/items"},
+                           "c": {"$ref": "#/components/list"}},
+            "definitions": {"shared": {"title": {"type": "string"}, "item": {}}},
+            "components": {"list": {"items": {"minimum": 0}}}} | dict.fromkeys(words, 1)
+        self.serve("--memory", config=policy("p", schema))
+        ada = self.attached_agent("ada")
+        self.assertTrue(ask(ada, "put", key="p", value={"a": "x", "b": 1, "c": [1]})["ok"])
+        for value, rule in [({"a": 1}, "shared/title/type"), ({"b": -1}, "items/minimum"),
+                            ({"c": [-1]}, "items/minimum")]:
+            self.refused(ask(ada, "put", key="p", value=value), rule)
+        for schema, cause in [
+                ({"requierd": []}, '"required"'), ({"max_length": 1}, '"maxLength"'),
+                ({"ref": "#"}, '"$ref"'), ({"min": 1}, '"minimum"'),
+                ({"$ref": "#/$defs/a", "$defs": {"a": {"propertes": {}}}}, '"properties"'),
+                ({"$ref": "#/own/a", "own": {"a": {"$ref": "#/own/a"}}}, "leads back here")]:
+            (self.directory / "bad.toml").write_text(policy("p", schema))
+            self.assertIn(cause, self.waggle("config", "check", "bad.toml").stderr)
+
     def test_typed_values_are_checked_as_they_would_become(self):
         self.serve("--memory", config=(
             policy("counter", {"maximum": 1, "multipleOf": 0.1}) + policy("set", {"maxItems": 1})
