@@ -88,7 +88,7 @@ constexpr std::tuple kLargest{true,
                               std::uint64_t{UINT64_MAX},
                               Code::kInternal,
                               StatusCode::kInternal,
-                              Strategy::kManual,
+                              Strategy::kDefault,
                               ConflictKind::kDataInconsistency,
                               UpdateKind::kSnapshot};
 

@@ -35,6 +35,10 @@ std::optional<ConflictKind> detect_conflict(const Update& update, const Entity& 
   return std::nullopt;
 }
 
+Strategy strategy_or(const Update& update, Strategy fallback) {
+  return update.strategy == Strategy::kDefault ? fallback : update.strategy;
+}
+
 std::optional<std::string> merge_states(const Conflict& conflict) {
   const Result<Json> ours = parse_json_document(conflict.old_state.value_or("{}"));
   const Result<Json> theirs = parse_json_document(conflict.new_state.value_or(""));
@@ -68,7 +72,8 @@ Answer Store::apply(const Update& update, const std::string& agent, std::uint64_
   const std::optional<ConflictKind> kind =
       detect_conflict(update, current, in_order ? agent : std::string());
   if (!kind) return set(update.key, new_state_of(update), std::move(stamp));
-  return settle({++last_conflict_, *kind, update.strategy, update.key, {}, new_state_of(update)},
+  const Strategy strategy = strategy_or(update, Strategy::kKeepOld);
+  return settle({++last_conflict_, *kind, strategy, update.key, {}, new_state_of(update)},
                 std::move(stamp), update.tick >= current.client_tick);
 }
 
@@ -102,7 +107,7 @@ Answer Store::resolve(const Update& update, Entity stamp) {
     return {StatusCode::kNotFound,
             fmt::format("'{}' has no parked conflict {}", update.key, update.conflict)};
   Conflict conflict = found->second;
-  conflict.strategy = update.strategy;
+  conflict.strategy = strategy_or(update, Strategy::kLastWriteWins);
   Answer answer = settle(std::move(conflict), std::move(stamp), true);
   if (update.strategy == Strategy::kKeepOld) answer = {.conflict = std::move(answer.conflict)};
   if (answer.ok()) parked_.erase(found);

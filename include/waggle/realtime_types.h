@@ -50,7 +50,8 @@ enum class Strategy : std::uint8_t {
   kLastWriteWins,  // the later client tick; on a tie, the later arrival
   kMerge,          // the union of two JSON objects; the update wins where they differ
   kKeepOld,
-  kManual,  // parks the update until it is resolved
+  kManual,   // parks the update until it is resolved
+  kDefault,  // only in an Update: kKeepOld for a set or removal, kLastWriteWins to resolve
 };
 enum class ConflictKind : std::uint8_t {
   kVersionMismatch,
@@ -67,7 +68,7 @@ struct Update {
   // Conditions of kSet and kRemove. Version 0 means that the key must not exist.
   std::optional<std::uint64_t> expected_version = {};
   std::optional<VectorClock> clock = {};
-  Strategy strategy = Strategy::kLastWriteWins;
+  Strategy strategy = Strategy::kDefault;
   std::uint64_t conflict = 0;  // the id, for kResolve
   std::uint64_t tick = 0;      // 0: now
   double view_tick = 0;        // View::tick of what the player saw; 0: the current view

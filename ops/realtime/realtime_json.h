@@ -11,8 +11,8 @@
 namespace waggle::cli {
 
 // In the order of realtime::Strategy.
-inline constexpr std::array<std::string_view, 4> kRealtimeStrategies = {"last_write_wins", "merge",
-                                                                        "keep_old", "manual"};
+inline constexpr std::array<std::string_view, 5> kRealtimeStrategies = {
+    "last_write_wins", "merge", "keep_old", "manual", "default"};
 
 // Appends the response to `body`. The reply fails if an update was not applied. With `binary`,
 // here or in the response, every state appears as "base64".

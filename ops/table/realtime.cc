@@ -158,7 +158,7 @@ std::vector<Operation> realtime_rows() {
   const Parameter strategy{"strategy", kString, "--strategy", "How to resolve a conflict"};
   const Parameter on_conflict =
       strategy.one_of({"last_write_wins", "merge", "keep_old", "manual", "lww", "keep"})
-          .defaults_to("last_write_wins");
+          .defaults_to("keep_old");
   return {
       {.name = "realtime_set",
        .command = "realtime set",
@@ -181,10 +181,7 @@ std::vector<Operation> realtime_rows() {
                       binary},
        .example = R"({"category":"position","key":"ada","value":{"x":3,"y":4}})",
        .cli_example = "position ada '[3,4]'",
-       .cli_help =
-           "By default, a conflict is reported and the later write wins. For compare-and-set,\n"
-           "add --strategy keep_old.\n"
-           "The state is kept in memory, until the category has been unused for 5 minutes.",
+       .cli_help = "The state is kept in memory, until the category has been unused for 5 minutes.",
        .build = build_update<UpdateKind::kSet>,
        .call = call_realtime},
       {.name = "realtime_remove",

@@ -66,7 +66,8 @@ SPATIAL = [
     {"op": "presence_near", "space": "earth", "geojson": True},
     {"op": "presence_spaces"},
     {"op": "realtime_set", "category": "c", "key": "k", "base64": "/w=="},
-    {"op": "realtime_set", "category": "c", "key": "k", "value": 1, "expected_version": 9},
+    {"op": "realtime_set", "category": "c", "key": "k", "value": 1, "expected_version": 9,
+     "strategy": "lww"},
     {"op": "realtime_set", "category": "c", "key": "guess", "value": 1, "predicted": True,
      "confidence": 0.5, "predicted_for": "5m"},
 ]

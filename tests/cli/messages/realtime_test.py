@@ -110,6 +110,15 @@ class Realtime(program.Case):
         reply = self.put(ada, 7, key="merge", expected_version=0, strategy="merge")
         self.assertEqual((reply["ok"], reply["conflict"]["kind"]), (False, "data_inconsistency"))
 
+    def test_a_failed_condition_without_a_strategy_keeps_the_state(self):
+        ada, = self.swarm("ada")
+        self.out(*"realtime set c k 1 --expected-version 0".split())
+        for condition in {"expected_version": 0}, {"clock": {"bob": 1}}:
+            reply = self.put(ada, 2, key="k", **condition)
+            self.assertEqual((reply["code"], reply["value"]), ("conflict", 1))
+        self.assertNotEqual(self.waggle(*"realtime rm c k --expected-version 0".split()).returncode,
+                            0)
+
     def test_a_restart_or_a_new_swarm_repeats_no_version_clock_or_conflict_id(self):
         def numbers():
             self.out(*"realtime set c k 1".split())

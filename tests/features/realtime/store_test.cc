@@ -96,12 +96,29 @@ BOOST_AUTO_TEST_CASE(ticks_are_accepted_only_within_the_window) {
 BOOST_AUTO_TEST_CASE(last_write_wins_compares_client_ticks) {
   Store store;
   const auto create = [&](const char* state, std::uint64_t tick) {
-    return store.apply({.key = "k", .data = state, .expected_version = 0, .tick = tick}, state, 9);
+    return store.apply({.key = "k",
+                        .data = state,
+                        .expected_version = 0,
+                        .strategy = Strategy::kLastWriteWins,
+                        .tick = tick},
+                       state, 9);
   };
   BOOST_CHECK(!create("a", 5).conflict);
   BOOST_CHECK(create("b", 4).code == StatusCode::kConflict);
   BOOST_CHECK(create("c", 5).conflict->old_state == "a");
   BOOST_CHECK(store.table().state_of("k") == "c");
+}
+
+BOOST_AUTO_TEST_CASE(by_default_a_conflict_keeps_the_state_and_a_resolution_applies_the_update) {
+  Store store;
+  BOOST_CHECK(store.apply({.key = "k", .data = "a"}, "ada", 1).ok());
+  Update late{.key = "k", .data = "b", .expected_version = 0};
+  BOOST_CHECK(store.apply(late, "bob", 2).code == StatusCode::kConflict);
+  late.strategy = Strategy::kManual;
+  const std::uint64_t id = store.apply(late, "bob", 3).conflict->id;
+  BOOST_CHECK(
+      store.apply({.kind = UpdateKind::kResolve, .key = "k", .conflict = id}, "bob", 4).ok());
+  BOOST_CHECK(store.table().state_of("k") == "b");
 }
 
 BOOST_AUTO_TEST_CASE(a_step_that_does_not_fit_changes_nothing) {
