@@ -47,10 +47,11 @@ Status check_placement(const Placement& place) {
 }
 
 Status check_vector(const std::vector<float>& values, const EmbeddingOptions& options) {
-  return first_failure({values.empty() ? Status() : check_embedding(values),
-                        check_text("the model", options.model, kLabelBytes),
-                        require(options.threshold >= -1 && options.threshold <= 1,
-                                R"("threshold" must be between -1 and 1)")});
+  return first_failure(
+      {values.empty() ? Status() : check_embedding(values),
+       check_text("the model", options.model, kLabelBytes),
+       require(!options.threshold || (*options.threshold >= -1 && *options.threshold <= 1),
+               R"("threshold" must be between -1 and 1)")});
 }
 
 Status check_fields(std::string_view content, std::string_view type, std::string_view metadata) {

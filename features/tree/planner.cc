@@ -287,8 +287,8 @@ Status Planner::set_embedding(std::string_view id, const std::vector<float>& val
   // A skipped vector is stored nowhere, so small changes add up until they cross the threshold.
   const Slot* const node = index_.find(id);
   const std::string_view sent = node != nullptr ? index_.vector_of(*node) : std::string_view();
-  if (!sent.empty() && !must_write(Field::kVector, id) &&
-      cosine_similarity(values, sent) >= options.threshold) {
+  if (options.threshold && !sent.empty() && !must_write(Field::kVector, id) &&
+      cosine_similarity(values, sent) >= *options.threshold) {
     ++plan_.embeddings_skipped;
     return {};
   }

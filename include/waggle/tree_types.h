@@ -20,8 +20,8 @@ struct Placement {
 // All embeddings of a tree have the same model and dimension, which the first one sets.
 struct EmbeddingOptions {
   std::string model = {};  // empty: the tree's model
-  // A vector is sent only if its cosine similarity to the last one sent is below this.
-  double threshold = 0.95;
+  // If set, a vector is sent only if its cosine similarity to the last one sent is below this.
+  std::optional<double> threshold = {};
 };
 
 struct NewNode {

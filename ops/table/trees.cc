@@ -48,9 +48,7 @@ std::vector<float> embedding_from(const Arguments& arguments) {
 }
 
 tree::EmbeddingOptions embedding_options_from(const Arguments& arguments) {
-  tree::EmbeddingOptions options{arguments.text("model")};
-  options.threshold = number_from(arguments, "threshold").value_or(options.threshold);
-  return options;
+  return {arguments.text("model"), number_from(arguments, "threshold")};
 }
 
 std::string metadata_from(const Arguments& arguments) {
@@ -161,7 +159,7 @@ struct TreeParameters {
   Parameter embedding{"embedding", kNumbers, "--embedding X,Y,...", "Embedding vector"};
   Parameter model{"model", kString, "--model NAME", "Embedding model; by default the tree's"};
   Parameter threshold{"threshold", kNumber, "--threshold N",
-                      "Skip a vector at least this similar to the last one sent; 0.95 by default"};
+                      "Skip a vector at least this similar to the last one sent, such as 0.95"};
 };
 
 std::vector<Operation> node_edit_rows(const TreeParameters& shared) {

@@ -139,11 +139,20 @@ class Operations(TreeCase):
                   op("create", "c", embedding=[-1, 0]), op("create", "d", embedding=[0, 1]),
                   op("delete", "d"))
         turns = [[math.cos(0.12 * step), math.sin(0.12 * step)] for step in range(1, 7)]
-        sent = [self.edit(agent, op("embed", "a", embedding=turn))["changed"] for turn in turns]
+        sent = [self.edit(agent, op("embed", "a", embedding=turn, threshold=0.95))["changed"]
+                for turn in turns]
         self.assertEqual(sent, [False, False, True] * 2)
         nearest = json.loads(self.tree("similar", "b", "--json").stdout)["nodes"]
         self.assertEqual([node["node"] for node in nearest], ["a", "c"])
         self.assertAlmostEqual(nearest[0]["similarity"], math.sin(0.72), places=2)
+
+    def test_an_embedding_without_a_threshold_is_stored(self):
+        self.serve("--memory")
+        self.tree("create", "a", "--embedding", "1,0")
+        self.tree("create", "b", "--embedding", "1,0.1")
+        self.tree("update", "a", "--embedding", "1,0.3")
+        found = json.loads(self.tree("similar", "--embedding", "1,0.3", "--json").stdout)
+        self.assertEqual([node["node"] for node in found["nodes"]], ["a", "b"])
 
 
 class Conflicts(TreeCase):
