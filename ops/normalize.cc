@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -121,7 +122,9 @@ Json as_document(Json document) {
   if (document.object() == nullptr) return document;
   Json converted = Json::Object{};
   for (auto& [name, value] : *document.object()) {
-    if (value.is_null() && name != "body" && name != "value") continue;
+    if (value.is_null() && name != "body" && name != "value" && name != "if_version" &&
+        name != "depends_on")
+      continue;
     const auto field = kFields.find(name);
     converted.set(name,
                   field != kFields.end() ? field->second(std::move(value)) : std::move(value));
@@ -194,9 +197,13 @@ bool accepts_any_json(const Parameter& parameter) {
   return parameter.type == ParameterType::kValue || parameter.type == ParameterType::kJson;
 }
 
-// Null is data where the argument is stored as given, unless another argument takes its place.
-bool keeps_null(const Parameter& parameter, const Json& arguments) {
-  if (parameter.is_required) return true;
+// Null is data where the argument is stored as given, unless another argument takes its place. It
+// is kept for validation to refuse where a default would replace an amount or drop a condition.
+bool keeps_null(const Operation& operation, const Parameter& parameter, const Json& arguments) {
+  if (parameter.is_required || is_condition(operation, parameter.name)) return true;
+  if (operation.effect != Effect::kRead &&
+      (parameter.name == "amount" || parameter.name == "count"))
+    return true;
   if (!accepts_any_json(parameter)) return false;
   if (parameter.name == "value")
     return !is_given(arguments, "base64") && !is_given(arguments, "take");
@@ -216,6 +223,15 @@ void replace_task_id(Json& arguments) {
 
 }  // namespace
 
+bool is_condition(const Operation& operation, std::string_view name) {
+  static const std::set<std::string_view> kNames = {
+      "base",       "clock", "depends_on", "dry_run", "expected_version", "field", "keys",
+      "min_offers", "of",    "prefix",     "token"};
+  // The options of a bulk operation are its filters.
+  return operation.effect != Effect::kRead && (name.starts_with("if_") || kNames.contains(name) ||
+                                               std::string_view(operation.name).ends_with("_all"));
+}
+
 Json normalize_arguments(const Operation& operation, Json arguments) {
   if (operation.names_claim) replace_task_id(arguments);
   const Json* kind = arguments.find("kind");
@@ -228,7 +244,7 @@ Json normalize_arguments(const Operation& operation, Json arguments) {
     const bool known = parameter != operation.parameters.end();
     if (value.is_null()) {
       // A tool that groups several operations gets nulls for the parameters of the others, too.
-      if (!known || !keeps_null(*parameter, arguments)) dropped.push_back(name);
+      if (!known || !keeps_null(operation, *parameter, arguments)) dropped.push_back(name);
     } else if (known) {
       value = accepts_any_json(*parameter)
                   ? convert_untyped(operation, name, std::move(value), compares_bytes)

@@ -26,7 +26,10 @@ Status check_argument(const Operation& operation, const std::string& name, const
   for (const Parameter& parameter : operation.parameters) {
     if (parameter.is_cli_only || parameter.name != name) continue;
     if (const Status valid = parameter.check(value); !valid)
-      return wrong(fmt::format("\"{}\": {}", name, valid.error().text));
+      return wrong(fmt::format("\"{}\": {}{}", name, valid.error().text,
+                               value.is_null() && !parameter.is_required
+                                   ? "; give a value, or leave the field out"
+                                   : ""));
     return {};
   }
   std::vector<std::string> known;

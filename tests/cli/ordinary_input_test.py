@@ -38,7 +38,7 @@ class OrdinaryInput(program.Case):
         return self.json("state", "get", key)["value"]
 
     def test_null_omits_an_option_but_stays_a_value(self):
-        self.do("put", key="a", value=None, ttl=None, if_version=None, glob=None)
+        self.do("put", key="a", value=None, ttl=None, metadata=None, glob=None)
         self.assertIsNone(self.value("a"))
         self.do("put", key="b", value=None, base64="aGk=", type="text")
         self.assertEqual(self.value("b"), "hi")
@@ -47,6 +47,67 @@ class OrdinaryInput(program.Case):
         self.do("claim_renew", pattern="c", checkpoint=None)
         self.assertEqual(self.json("claim", "ls")["claims"][0]["checkpoint"]["value"], "half")
         self.do("task_add", task={"title": "t"}, title=None, body=None)
+
+    def test_null_for_an_amount_or_a_condition_is_refused(self):
+        self.do("incr", key="n", amount=10)
+        self.do("append", key="song", text="hum")
+        self.do("setfield", key="map", field="a", value=1)
+        self.do("task_add", task_id="t", title="t")
+        cursor = self.json("state", "ls")["cursor"]
+        put = {"key": "k", "value": 1}
+        for op, name, others in [
+                ("incr", "amount", {"key": "n"}), ("erase", "count", {"key": "song", "at": 0}),
+                ("delete", "field", {"key": "map"}), ("task_cancel_all", "group", {}),
+                ("revert", "dry_run", {"by": "ada", "since": 0}),
+                ("realtime_set", "expected_version", {"category": "c", **put}),
+                *(("put", name, put) for name in ("if_version", "if_absent", "token",
+                                                  "depends_on"))]:
+            self.assertRegex(self.refusal(op, **others, **{name: None}),
+                             f'"{name}": .* found null; .* leave the field out')
+        guarded = {**put, "if_version": None}
+        self.assertIn("found null", self.refusal("group", entries=[{"op": "put", **guarded}]))
+        self.assertIn("if_version", self.refusal("propose", title="t", writes=[guarded]))
+        self.assertEqual(self.json("state", "ls")["cursor"], cursor)
+
+    def test_a_command_keeps_a_json_key_json(self):
+        large = {"text": "x" * 2**20}
+        for old, text, new in [({"a": 1}, ' {"a": 2}', {"a": 2}), (2, "0", 0), (2, "two", "two"),
+                               ("text", '{"a": 2}', '{"a": 2}')]:
+            self.do("put", key="k", value=old)
+            self.out("state", "put", "k", text)
+            self.assertEqual(self.value("k"), new)
+            self.do("setfield", key="map", field="f", value=old)
+            self.out("state", "setfield", "map", "f", text)
+            self.assertEqual(self.json("state", "get", "map")["fields"][0]["value"], new)
+        self.do("put", key="k", value=[1])
+        self.assertIn("--type text", self.expect(1, "state", "put", "k", "[2,").stderr)
+        self.out("state", "put", "k", input=json.dumps(large))
+        self.assertEqual(self.json("state", "ls", "k")["records"][0]["type"], "json")
+        self.out("state", "put", "k", "[2]", "--type", "text")
+        self.assertEqual(self.value("k"), "[2]")
+
+    def test_values_at_the_limits_are_accepted(self):
+        deep = json.loads("[" * 64 + "]" * 64)
+        for value in deep, 10**4095, -10**400, 1.7976931348623157e308, 5e-324:
+            self.do("put", key="k", value=value)
+            self.assertEqual(self.do("get", key="k")["value"], value)
+        self.do("group", entries=[{"op": "put", "key": "k", "value": deep}])
+        self.assertIn("deeper than 64", self.refusal("put", key="k", value=[deep]))
+        self.assertIn("4096 characters", self.refusal("put", key="k", value=10**4096))
+        for key, element in enumerate(["e" * 65536, '\\u"\n\1é\\' * 8192, {"a": "e" * 65528}]):
+            for op in "add", "append":
+                self.do(op, key=f"{op}{key}", elements=[element])
+                self.assertEqual(self.value(f"{op}{key}"), [element])
+        self.assertIn("65536", self.refusal("add", key="set", elements=["e" * 65537]))
+
+    def test_a_refusal_abridges_long_input(self):
+        long = "1" * 100_000
+        for text in long, f'"{long}', f'{{"{long}":1,"{long}":1}}':
+            self.assertLess(len(self.expect(1, "state", "put", "k", "--type", "json",
+                                            input=text).stderr), 1000)
+        for text in (self.refusal("put", key="k", value=1, ttl=long),
+                     self.refusal("restore", key="k", at=long)):
+            self.assertLess(len(text), 1000)
 
     def test_the_fields_of_a_document_are_converted(self):
         task = {"priority": 5, "retries": 1, "always": True, "needs": ["go"], "backoff_ms": 7,
@@ -167,7 +228,7 @@ class OrdinaryInput(program.Case):
         self.expect(3, "state", "get", "plan", "--field", "other")
 
     def test_a_group_takes_action_for_op_and_changes_need_no_cursor(self):
-        self.do("group", entries=[{"action": "put", "key": "a", "value": 1, "token": None},
+        self.do("group", entries=[{"action": "put", "key": "a", "value": 1, "ttl": None},
                                   {"op": "incr", "key": "b", "amount": "2"}])
         self.assertEqual([one["value"] for one in self.do("changes")["changes"]], [1, 2])
 

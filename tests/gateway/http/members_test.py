@@ -245,7 +245,7 @@ class Anonymous(MemberCase):
         ada("put", 400, key="b", value=1, if_unchanged=True)
         ada("get", 404, key="b", at=None)
         ada("put", key="b", value=1, if_unchanged=True)
-        ada("put", key="c", value=1, field=None)
+        ada("put", key="c", value=1, ttl=None)
         ada("put", key="c", value=2, if_unchanged=True)
 
     def test_concurrent_reads_of_one_member_are_all_answered(self):
