@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <span>
 #include <utility>
 #include <variant>
@@ -15,6 +16,7 @@
 #include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/whole_values.h"
+#include "protocol/counter_shares.h"
 #include "protocol/keyspace.h"
 #include "protocol/mail_keys.h"
 #include "protocol/messages/session.h"
@@ -65,33 +67,148 @@ Result<bool> commit_together(ClientExecutor& executor, std::span<const ObjectWri
   return reply->ok();
 }
 
+std::string literal_prefix(const std::string& glob) {
+  return glob.substr(0, glob.find_first_of("*?"));
+}
+
+bool has_history(ClientExecutor& executor, Revision head) {
+  const Result<QueryResult> log = executor.query(LogQuery{.since = head, .until = head});
+  return log || log.error().code != Code::kUnsupported;
+}
+
+// For a coordinator without history: lists all matching keys, and then applies the changes that
+// were made meanwhile. Sets `at` to the state of the result.
+Result<std::map<Key, RecordPtr>> copy_state(ClientExecutor& executor, const std::string& glob,
+                                            Cursor& at) {
+  constexpr int kAttempts = 20;
+  const std::int64_t timeout = executor.options().timeout_millis;
+  std::map<Key, RecordPtr> copy;
+  bool settled = true;
+  Status read =
+      each_page(executor.client(), {glob, {}, 0, {}, true}, timeout, [&](const QueryResult& page) {
+        if (!at.epoch) at = page.at;
+        settled = page.at == at;
+        for (const Change& change : page.changes) copy[change.key] = change.record;
+        return true;
+      });
+  // A delta lacks a counter's shares, so they must come from a listing of the same version.
+  const auto add_shares = [&](const Key& key, const QueryResult& page) {
+    for (const Change& now : page.changes)
+      if (now.key == key && now.record->metadata.contains(kSharesName))
+        settled = std::exchange(copy[key], now.record)->version == now.record->version && settled;
+    return true;
+  };
+  for (int attempt = 0; read && !std::exchange(settled, true); ++attempt) {
+    if (attempt == kAttempts)
+      return failed(Code::kStale,
+                    "counters change too fast to export them without history; start the "
+                    "coordinator with --data DIR");
+    const auto delta = executor.client().delta(at, literal_prefix(glob), true, timeout);
+    if (!delta) return std::unexpected(delta.error());
+    if (delta->snapshot) copy.clear();
+    at = delta->to;
+    for (const Change& change : delta->changes) {
+      copy.erase(change.key);
+      if (!change.record->live() || !(glob.empty() || glob_match(glob, change.key.value())))
+        continue;
+      copy[change.key] = change.record;
+      if (read && type_of(*change.record->value) != ValueType::kRegister)
+        read = each_page(executor.client(), {change.key.value(), {}, 0, {}, true}, timeout,
+                         std::bind_front(add_shares, change.key));
+    }
+  }
+  if (!read) return std::unexpected(read.error());
+  return copy;
+}
+
+// A listing shows the current state. The log tells which keys have changed since the export's
+// revision, and which versions they had then.
+struct ExportedRevision {
+  std::string glob;
+  Revision through;                                // of the log, as far as it has been read
+  std::map<Key, Revision> replaced{};              // 0 if the key was absent
+  std::optional<std::map<Key, RecordPtr>> copy{};  // from copy_state(), instead of the log
+
+  Status catch_up(ClientExecutor& executor, Revision head) {
+    if (head == through || copy) return {};
+    const LogQuery query{
+        .prefix = literal_prefix(glob), .since = std::exchange(through, head), .until = head};
+    return to_status(read_log(executor, query, 0, [&](const std::vector<LogOperation>& later) {
+      for (const LogOperation& one : later)
+        if (const Keyspace* const space = keyspace_of(one.key.value());
+            (space == nullptr || space->portable) &&
+            (glob.empty() || glob_match(glob, one.key.value())))
+          replaced.try_emplace(one.key, one.parent);
+      return true;
+    }));
+  }
+
+  // Visits the records in the range of keys that the page covers, in chunks.
+  Status rewind(ClientExecutor& executor, const Key& after, const QueryResult& page,
+                const std::function<Status(const std::vector<Change>&)>& take) {
+    if (Status read = catch_up(executor, page.at.revision); !read) return read;
+    std::map<Key, std::pair<RecordPtr, Revision>> keys;  // the record, or the version to fetch
+    for (const Change& change : page.changes) keys[change.key].first = change.record;
+    const auto end =
+        page.more && !keys.empty() ? replaced.upper_bound(keys.rbegin()->first) : replaced.end();
+    for (auto one = replaced.upper_bound(after); one != end; ++one)
+      keys[one->first] = {nullptr, one->second};
+    std::vector<KeyVersion> versions;
+    for (const auto& [key, source] : keys) versions.push_back({key, source.second});
+    std::vector<Change> chunk;
+    std::size_t bytes = 0;
+    const auto add = [&](std::size_t index, const RecordPtr& fetched) -> Status {
+      const KeyVersion& wanted = versions[index];
+      if (wanted.version && !fetched) return std::unexpected(version_gone(wanted));
+      const RecordPtr& record = fetched ? fetched : keys.at(wanted.key).first;
+      if (!record || !record->live()) return {};
+      chunk.push_back({wanted.key, record});
+      bytes += wire_size(wanted.key, *record);
+      if (bytes < limits::kChunkBytes) return {};
+      bytes = 0;
+      return take(std::exchange(chunk, {}));
+    };
+    const Status read = each_version_with_shares(executor, versions, add);
+    return read ? take(chunk) : read;
+  }
+};
+
 // The keys that each object on the page lacks, by its main key. An import deletes them, so that the
 // object does not keep parts that it gained later.
 Result<std::map<Key, Json::Array>> find_absent_keys(ClientExecutor& executor,
                                                     const std::vector<Change>& changes,
-                                                    const std::string& glob) {
+                                                    ExportedRevision& revision) {
   std::vector<Key> wanted;
   for (const Change& change : changes) {
     if (!has_layout(change.key.value())) continue;
     const std::vector<Key> parts = object_keys(change.key);
     for (const Key& part : parts)
       if (parts.front() == change.key && part != change.key &&
-          (glob.empty() || glob_match(glob, part.value())))
+          (revision.glob.empty() || glob_match(revision.glob, part.value())))
         wanted.push_back(part);
   }
   std::map<Key, Json::Array> absent;
+  if (wanted.empty()) return absent;
   const Result<std::map<Key, RecordPtr>> live = read_current(executor, wanted);
   // Nothing can be said about keys that the reader may not see.
   if (!live && live.error().code == Code::kDenied) return absent;
   if (!live) return std::unexpected(live.error());
-  for (const Key& key : wanted)
-    if (!live->contains(key)) absent[object_keys(key).front()].emplace_back(key.value());
+  const Result<QueryResult> now = executor.query(GetQuery{});
+  if (const Status read = now ? revision.catch_up(executor, now->at.revision) : to_status(now);
+      !read)
+    return std::unexpected(read.error());
+  for (const Key& key : wanted) {
+    const auto replaced = revision.replaced.find(key);
+    const auto& listed = revision.copy ? *revision.copy : *live;
+    if (replaced != revision.replaced.end() ? !replaced->second : !listed.contains(key))
+      absent[object_keys(key).front()].emplace_back(key.value());
+  }
   return absent;
 }
 
 Result<Json::Array> export_page(ClientExecutor& executor, const std::vector<Change>& changes,
-                                const std::string& glob, std::set<std::string>& omitted) {
-  Result<std::map<Key, Json::Array>> absent = find_absent_keys(executor, changes, glob);
+                                ExportedRevision& revision, std::set<std::string>& omitted) {
+  Result<std::map<Key, Json::Array>> absent = find_absent_keys(executor, changes, revision);
   if (!absent) return std::unexpected(absent.error());
   Json::Array records;
   for (const Change& change : changes) {
@@ -111,19 +228,46 @@ Result<Json::Array> export_page(ClientExecutor& executor, const std::vector<Chan
 
 }  // namespace
 
-Result<std::set<std::string>> export_records(ClientExecutor& executor, const Arguments& arguments,
-                                             const std::function<bool(Json::Array page)>& take) {
+Result<ExportSummary> export_records(ClientExecutor& executor, const Arguments& arguments,
+                                     const std::function<bool(Json::Array page)>& take) {
   const std::string glob = arguments.text("glob");
-  std::set<std::string> omitted;
+  ExportSummary summary;
+  auto& omitted = summary.omitted;
+  std::optional<ExportedRevision> revision;
+  Key after(arguments.text("after"));
   Status converted;
-  const auto add_page = [&](const QueryResult& page) {
-    Result<Json::Array> records = export_page(executor, page.changes, glob, omitted);
-    if (!records) converted = std::unexpected(records.error());
-    return records && take(*std::move(records));
+  bool wanted = true;
+  const auto add_chunk = [&](const std::vector<Change>& changes) -> Status {
+    if (!wanted) return {};
+    Result<Json::Array> records = export_page(executor, changes, *revision, omitted);
+    if (records) wanted = take(*std::move(records));
+    return to_status(records);
   };
-  const ListQuery query{glob, Key(arguments.text("after")), 0, {}, true};
-  const Status listed =
-      each_page(executor.client(), query, executor.options().timeout_millis, add_page);
+  const auto add_page = [&](const QueryResult& page) {
+    if (!revision && !arguments.has("at") && !has_history(executor, page.at.revision)) {
+      Result<std::map<Key, RecordPtr>> copy = copy_state(executor, glob, summary.at);
+      converted = to_status(copy);
+      if (!copy) return false;
+      QueryResult whole;
+      for (const auto& [key, record] : *copy) whole.changes.push_back({key, record});
+      revision = ExportedRevision{.glob = glob, .through = {}, .copy = *std::move(copy)};
+      converted = revision->rewind(executor, after, whole, add_chunk);
+      return false;
+    }
+    if (!revision) {
+      const Result<Revision> at =
+          arguments.has("at") ? parse_revision(executor, arguments.text("at")) : page.at.revision;
+      converted = to_status(at);
+      if (!at) return false;
+      summary.at = {page.at.epoch, *at};
+      revision = ExportedRevision{glob, *at};
+    }
+    converted = revision->rewind(executor, after, page, add_chunk);
+    if (!page.changes.empty()) after = page.changes.back().key;
+    return converted && wanted;
+  };
+  const Status listed = each_page(executor.client(), {glob, after, 0, {}, true},
+                                  executor.options().timeout_millis, add_page);
   if (!listed || !converted) return std::unexpected(listed ? converted.error() : listed.error());
   const Result<QueryResult> parked = executor.query(ConflictsQuery{glob, {}, {}});
   if (!parked) return std::unexpected(parked.error());
@@ -134,7 +278,7 @@ Result<std::set<std::string>> export_records(ClientExecutor& executor, const Arg
     if (!mailboxes) return std::unexpected(mailboxes.error());
     if (!mailboxes->items.empty()) omitted.emplace(keyspace_of(kMailKeys)->contents);
   }
-  return omitted;
+  return summary;
 }
 
 Result<std::size_t> import_entries(

@@ -12,10 +12,14 @@
 
 namespace waggle::cli {
 
-// Visits the durable application keys in order, a page at a time, until `take` returns false.
-// Returns the kinds of matching state that were left out, such as "tasks". The record of a large
-// value has only its "stub".
-[[nodiscard]] Result<std::set<std::string>> export_records(
+struct ExportSummary {
+  Cursor at;
+  std::set<std::string> omitted;  // kinds of matching state, such as "tasks"
+};
+// Visits the durable application keys in order, a page at a time, until `take` returns false. All
+// are as of one revision: the argument "at", or the latest. The record of a large value has only
+// its "stub".
+[[nodiscard]] Result<ExportSummary> export_records(
     ClientExecutor& executor, const Arguments& arguments,
     const std::function<bool(Json::Array page)>& take);
 

@@ -179,7 +179,7 @@ int run_export(const Invocation& call) {
   std::uint64_t count = 0;
   bool printed = true;
   Status streamed;
-  const auto omitted = export_records(call.executor, call.arguments, [&](Json::Array page) {
+  const auto summary = export_records(call.executor, call.arguments, [&](Json::Array page) {
     std::string lines;
     for (Json& record : page) {
       if (const std::optional<Stub> stub = stub_in(record)) {
@@ -194,13 +194,13 @@ int run_export(const Invocation& call) {
     progress.report(fmt::format("exported {} so far", counted(count, "key")));
     return printed;
   });
-  if (!omitted) return fail(omitted.error(), call.line.json);
+  if (!summary) return fail(summary.error(), call.line.json);
   if (!printed) return kExitFailure;
   if (!streamed) return fail(streamed.error(), call.line.json);
   say("exported " + counted(count, "key"));
-  if (!omitted->empty())
+  if (!summary->omitted.empty())
     say(fmt::format("left out: {}; `waggle snapshot save` keeps everything that is stored",
-                    fmt::join(*omitted, ", ")));
+                    fmt::join(summary->omitted, ", ")));
   return kExitDone;
 }
 

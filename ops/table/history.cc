@@ -79,22 +79,27 @@ Result<Reply> call_diff(ClientExecutor& executor, const Request& request) {
 }
 
 Result<Reply> call_export(ClientExecutor& executor, const Request& request) {
+  if (request.arguments.has("after") && !request.arguments.has("at"))
+    return wrong(R"("after" needs "at", so that all pages show one revision; )"
+                 R"(pass the "cursor" of the first page)");
   Json::Array records;
   bool more = false;
-  const auto omitted = export_records(executor, request.arguments, [&](Json::Array page) {
+  const auto summary = export_records(executor, request.arguments, [&](Json::Array page) {
     more = !records.empty() && !page.empty();
     if (records.empty()) records = std::move(page);
     return !more;
   });
-  if (!omitted) return std::unexpected(omitted.error());
+  if (!summary) return std::unexpected(summary.error());
   for (const Json& record : records)
     if (record.find("stub") != nullptr)
       return wrong(
           fmt::format("'{}' holds more than 1 MiB, which fits in no reply; use `waggle state "
-                      "export`, or leave the key out with \"glob\" or \"after\"",
+                      "export`, or leave the key out with \"glob\"",
                       Arguments(record).text("key")));
   Reply reply{Json::object({{"more", more}, {"records", std::move(records)}})};
-  if (!omitted->empty()) reply.body.set("omitted", Json::Array(omitted->begin(), omitted->end()));
+  if (more) reply.body.set("cursor", to_text(summary->at));
+  if (const auto& omitted = summary->omitted; !omitted.empty())
+    reply.body.set("omitted", Json::Array(omitted.begin(), omitted.end()));
   return reply;
 }
 
@@ -202,7 +207,8 @@ std::vector<Operation> history_rows() {
        .command = "state export",
        .summary = "Export keys and their values as JSON",
        .parameters = {{"glob", kString, "GLOB", "Only keys that match this pattern"},
-                      {"after", kString, "", "Start after this key"}},
+                      {"after", kString, "", "Start after this key; needs at"},
+                      {"at", kCursor, "", "The state to export; the latest by default"}},
        .example = R"({"glob":"job/*"})",
        .cli_example = "'job/*'",
        .cli_help = "Prints one line per key, for `waggle state import`.",

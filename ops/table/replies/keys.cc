@@ -212,6 +212,7 @@ ExportReply: A page of an export
   @reply result export
   records ExportedRecord[]: The records, in key order
   more boolean: True if keys follow; pass the last one as `after`
+  cursor? string: With `more`: the exported state; pass it as `at`
   omitted? string[]: Kinds of data that cannot be exported
 
 ImportReply: What an import did

@@ -1,8 +1,11 @@
 """Tree nodes, counters and durable entities are reverted, expired, claimed and exported whole."""
 
+import concurrent.futures
 import itertools
 import json
 import random
+import subprocess
+import threading
 
 import program
 
@@ -239,6 +242,70 @@ class Transfers(ObjectCase):
         self.must(ada, "import", records=[json.loads(export)])
         for swarm in "ab":
             self.assertEqual(self.out("state", "get", "deep", "--swarm", swarm).strip(), deep)
+
+    def fill_several_pages(self, agent):
+        records = [{"key": f"k{n:03}", "value": "v" * 4000} for n in range(800)]
+        self.out("state", "import", input="".join(json.dumps(one) + "\n" for one in records))
+        self.must(agent, "incr", key="z-count", amount=5)
+        self.node(agent, "create", "a")
+        self.node(agent, "create", "b", type="note")
+        return self.out("state", "export")
+
+    def test_an_export_is_one_revision_while_others_write(self):
+        self.serve()
+        ada = self.attached_agent("ada")
+        self.out("state", "put", "z-large", input="x" * 2**21)
+        before = self.fill_several_pages(ada)
+        with subprocess.Popen([program.PROGRAM, "state", "export", "--coordinator", self.endpoint],
+                              stdout=subprocess.PIPE, text=True,
+                              env=program.environment()) as export:
+            first = export.stdout.readline()  # the rest waits for room in the pipe
+            self.must(ada, "group", entries=[{"op": "put", "key": key, "value": 1}
+                                             for key in ("k000", "k500", "k5000", "z-large")])
+            self.must(ada, "delete_prefix", prefix="k7")
+            self.must(ada, "put", key="k700", value="again")
+            self.must(ada, "incr", key="z-count")
+            self.node(ada, "update", "a", type="folder")
+            self.node(ada, "delete", "b", hard=True)
+            self.assertTrue(first + export.stdout.read() == before)
+        self.assertEqual(export.returncode, 0)
+
+    def test_an_export_without_history_is_one_revision_of_a_busy_swarm(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        self.must(ada, "offer", key="z-fed", value=3, crdt="counter")
+        self.out("sync", "z-fed")
+        self.fill_several_pages(ada)
+        stop = threading.Event()
+
+        def write():
+            while not stop.is_set():
+                self.must(ada, "group", entries=[{"op": "incr", "key": key} for key in "az"])
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writer = pool.submit(write)
+            try:
+                exports = [self.out("state", "export") for _ in range(3)]
+            finally:
+                stop.set()
+            writer.result()
+        for export in exports:
+            records = {one["key"]: one for one in map(json.loads, export.splitlines())}
+            self.assertEqual(*(records.get(key, {}).get("value") for key in "az"))
+            self.assertIn("~shares", records["z-fed"]["metadata"])
+            self.assertIn("~tree/t/type/a", records["~tree/t/place/a"]["absent"])
+
+    def test_the_pages_of_an_export_are_one_revision_after_a_clear(self):
+        self.serve()
+        ada = self.attached_agent("ada")
+        before = list(map(json.loads, self.fill_several_pages(ada).splitlines()))
+        page = self.must(ada, "export")
+        records = page["records"]
+        self.out("clear", "--yes")
+        self.assertIn("cursor", ada.ask(id=next(IDS), op="export", after="k001")["text"])
+        while page["more"]:
+            page = self.must(ada, "export", after=records[-1]["key"], at=page["cursor"])
+            records += page["records"]
+        self.assertTrue(records == before)
 
     def test_entities_are_exported_and_what_is_left_out_is_named(self):
         coordinator = self.serve()
