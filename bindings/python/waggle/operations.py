@@ -341,7 +341,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.ExportReply)
     def export(
-        self, glob: str | None = None, *, after: str | None = None,
+        self, glob: str | None = None, *, after: str | None = None, at: str | int | None = None,
     ) -> R:
         """Export keys and their values as JSON."""
         return self._call("export", locals())

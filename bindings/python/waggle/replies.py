@@ -618,6 +618,7 @@ class ExportReply(Reply):
 
     records: list[ExportedRecord]
     more: bool
+    cursor: str
     omitted: list[str]
 
     @overload
@@ -625,6 +626,9 @@ class ExportReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["more"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["cursor"]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal["omitted"]) -> list[str]: ...

@@ -637,8 +637,10 @@ export type Arguments = {
   export: {
     /** Only keys that match this pattern */
     glob?: string;
-    /** Start after this key */
+    /** Start after this key; needs at */
     after?: string;
+    /** The state to export; the latest by default */
+    at?: string | number | bigint;
   };
   import: {
     /** Records from an export */
@@ -1488,7 +1490,7 @@ export type Arguments = {
     value?: Input;
     /** Resolve only if the key has this version */
     if_version?: number | bigint;
-    /** Resolve only if no side was added or replaced since the conflict had this state */
+    /** The conflict's state as you read it; required once a side was added or replaced */
     if_state?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
@@ -1740,7 +1742,7 @@ export type Arguments = {
     embedding?: readonly number[];
     /** Embedding model; by default the tree's */
     model?: string;
-    /** Skip a vector at least this similar to the last one sent; 0.95 by default */
+    /** Skip a vector at least this similar to the last one sent, such as 0.95 */
     threshold?: number;
     /** The text that was edited; changes made since are merged in */
     base?: string;
@@ -1810,7 +1812,7 @@ export type Arguments = {
     embeddings?: object;
     /** Embedding model; by default the tree's */
     model?: string;
-    /** Skip a vector at least this similar to the last one sent; 0.95 by default */
+    /** Skip a vector at least this similar to the last one sent, such as 0.95 */
     threshold?: number;
     /** Fencing token of the claim */
     token?: number | bigint;
@@ -2911,6 +2913,8 @@ export type ExportReply = {
   records: ExportedRecord[];
   /** True if keys follow; pass the last one as `after` */
   more: boolean;
+  /** With `more`: the exported state; pass it as `at` */
+  cursor?: string;
   /** Kinds of data that cannot be exported */
   omitted?: string[];
 };
