@@ -53,7 +53,8 @@ COORDINATOR_ORDER = """
     state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/capacity state/ledger
     state/member_entry state/members state/write_jobs state/stored_names
-    offers/spent_offers offers/early_decisions offers/last_offers offers/repeats
+    offers/spent_offers offers/early_decisions offers/last_offers offers/share_handover
+    offers/repeats
     admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter admission/view_history
     admission/claim_rights admission/commit_gate
@@ -76,10 +77,10 @@ COORDINATOR_ORDER = """
     services/lost_agents claims/claimants services/activity
     rounds/key_answers offers/answer_list offers/answer_intake offers/joined_offers
     rounds/instance_votes offers/offer_bases rounds/round rounds/rounds rounds/round_survey
-    rounds/round_keys offers/share_handover offers/skip_check
+    rounds/round_keys offers/skip_check
     rounds/round_settlement rounds/round_amendment rounds/round_journal
     rounds/round_request rounds/round_report schedules/cron schedules/schedule_document
-    schedules/scheduler schedules/schedule_service rounds/round_committer
+    schedules/scheduler schedules/schedule_service rounds/round_committer rounds/round_notes
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
     inspection/worker_views
     inspection/tree_views inspection/wait_graph inspection/diagnosis inspection/group_findings
