@@ -10,6 +10,7 @@
 #include "gateway/mcp/paging.h"
 #include "gateway/mcp/sessionless.h"
 #include "ops/call_queue.h"
+#include "ops/normalize.h"
 #include "ops/op_fields.h"
 #include "protocol/calls/claims.h"
 #include "runtime/io/random.h"
@@ -215,6 +216,10 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   if (const Status valid = extract_own_arguments(tool, call); !valid)
     return std::unexpected(valid.error());
   if (call.describe) return call;
+  // A client in strict mode must send every option, and can omit a condition only with null.
+  for (const Parameter& parameter : call.operation->parameters)
+    if (is_condition(**action, parameter.name) && !is_given(call.arguments, parameter.name))
+      call.arguments.erase(parameter.name);
   read_waits_as_seconds(call.arguments);
   if (const Status valid = extract_paging(call); !valid) return std::unexpected(valid.error());
   for (const Status& valid :
