@@ -115,7 +115,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),
       standing(step, link, replica, received),
-      writes(step, link, *follower, received, claims, outbox, submitter, standing),
+      writes(step, link, *follower, view, received, claims, outbox, submitter, standing),
       refused(step, outbox),
       rounds(step, link, *follower, view, received, submitter, standing),
       syncs(step, link),
@@ -306,7 +306,8 @@ void Agent::Parts::on_heartbeat(const Heartbeat& heartbeat) {
 }
 
 void Agent::Parts::on_ack(const HeartbeatAck& ack) {
-  if (ack.wall_millis > 0) submitter.check_clock(ack.wall_millis);
+  if (ack.wall_millis > 0 && link.is_latest(ack))
+    submitter.check_clock(ack.wall_millis, link.asked_at());
   if (!link.handle(ack) || !link.attached()) return;
   follower->catch_up_to(ack.head);
   claims.reconcile_waits(ack.waiting);

@@ -69,8 +69,8 @@ class Component {
   virtual void on_own_commit(Revision /*revision*/) {}
   // This queued write was rebuilt on a value of the key that its writer had not seen.
   virtual void on_write_rebased(const Key& /*key*/, const OwnThrough& /*write*/) {}
-  // The clock was corrected, so pending timestamps must be replaced.
-  virtual void on_clock_reset() {}
+  // The clock was corrected, so pending timestamps must be moved or replaced.
+  virtual void on_clock_reset(std::int64_t /*shift_millis*/) {}
 };
 
 // An optional feature with its own commands and messages.

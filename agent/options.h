@@ -43,6 +43,7 @@ struct AgentOptions {
   // With `resumes.first`, the agent delivers ResumeChanged.
   Resumption resumes = {};
   Incarnation process = {};  // 0: chosen at random
+  std::uint64_t boot = 0;    // differs after a reboot, which restarts the monotonic clock
   Incarnation run = {};      // see SessionOptions
 };
 

@@ -127,6 +127,7 @@ void SessionLink::send_hello() {
   hello.incarnations.push_back(step_.process());
   send(make_message(std::move(hello)));
   step_.count("hellos");
+  asked_at_ = step_.now();
   hello_at_ = step_.in_about(hello_millis_);
   hello_millis_ = std::min(hello_millis_ * 2, kHelloMillisMax);
 }
@@ -397,12 +398,13 @@ bool SessionLink::accept_broadcast(StartId start, BroadcastNo number) {
 
 void SessionLink::send_heartbeat(std::vector<Incarnation> writers) {
   next_beat_ = step_.in(heartbeat_millis_);
-  beat_sent_at_ = step_.now();
+  asked_at_ = step_.now();
   AgentHeartbeat beat;
   beat.session = session_;
   beat.number = ++heartbeat_number_;
   beat.cursor = replica_.cursor();
   beat.broadcast = broadcast_;
+  beat.clock_offset_millis = static_cast<std::uint64_t>(std::abs(step_.clock_offset()));
   beat.confirmed = outbox_.confirmed();
   beat.incarnations = std::move(writers);
   step_.notify(&Component::on_heartbeat, &beat);
@@ -416,7 +418,7 @@ void SessionLink::hasten_first_heartbeat() {
 bool SessionLink::handle(const HeartbeatAck& ack) {
   note_head(ack.head);
   disconnected_ = false;
-  if (attached_ && ack.number == heartbeat_number_) note_round_trip(step_.now() - beat_sent_at_);
+  if (attached_ && is_latest(ack)) note_round_trip(step_.now() - asked_at_);
   // Polls detect their own losses, so no broadcast counts as missed.
   if (polls()) broadcast_ = std::max(broadcast_, ack.broadcast);
   // What had been broadcast at the previous acknowledgement should have arrived by now.

@@ -76,6 +76,11 @@ class SessionLink final : public Component {
   bool handle(const Attached& attached, bool current);
   // Returns false if the session was given up.
   bool handle(const HeartbeatAck& ack);
+  [[nodiscard]] bool is_latest(const HeartbeatAck& ack) const {
+    return ack.number == heartbeat_number_;
+  }
+  // When it sent the latest heartbeat, or before that the latest hello.
+  [[nodiscard]] Instant asked_at() const { return asked_at_; }
   void handle(const ConnectionChanged& connection);
   void handle(const SlowTransfer& transfer);
   void handle(const NoSession& gone);
@@ -127,7 +132,7 @@ class SessionLink final : public Component {
   bool throttled_ = false;
   bool quick_ack_seen_ = false;
   int slow_acks_ = 0;
-  Instant beat_sent_at_;
+  Instant asked_at_;
   BroadcastNo broadcast_;
   BroadcastNo broadcast_at_ack_;
   int acks_behind_ = 0;  // consecutive acknowledgements that showed missing broadcasts

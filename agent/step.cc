@@ -5,13 +5,18 @@ namespace waggle::agent_core {
 Step::Step(AgentOptions options, std::vector<AuxRow> stored)
     : options_(std::move(options)),
       random_(options_.seed),
-      process_(options_.process ? options_.process : random_.id<Incarnation>()) {
-  for (AuxRow& row : stored) tables_.load(std::move(row));
-}
+      process_(options_.process ? options_.process : random_.id<Incarnation>()),
+      tables_([&] {
+        SideTables tables(options_.swarm, [this](const char* counter) { count(counter); });
+        for (AuxRow& row : stored) tables.load(std::move(row));
+        return tables;
+      }()),
+      clock_(tables_, options_.boot) {}
 
 void Step::begin(const Now& now, Actions& actions) {
   now_ = now;
   actions_ = &actions;
+  clock_.check_step(now);
   first_delivery_ = std::ssize(actions.deliver);
 }
 
@@ -37,10 +42,12 @@ Instant Step::in_about(std::int64_t millis) {
   return in(std::max<std::int64_t>(random_.between(millis / 2, millis + millis / 2), 1));
 }
 
-void Step::shift_clock(std::int64_t millis) {
-  clock_shift_ = millis;
-  coordinator_millis_ = 0;
-  hlc_ = HlcClock(Hlc{});
+std::int64_t Step::note_coordinator_clock(std::int64_t wall_millis, Instant asked) {
+  coordinator_millis_ = std::min<std::int64_t>(wall_millis, HlcClock::kMillisMax / 2);
+  coordinator_heard_ = now();
+  const std::int64_t before = clock_.offset();
+  clock_.measure(wall_millis, asked, now_);
+  return clock_.offset() - before;
 }
 
 void Step::deliver(Delivery delivery) {

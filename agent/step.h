@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "agent/component.h"
+#include "agent/corrected_clock.h"
 #include "agent/options.h"
 #include "base/hlc.h"
 #include "base/prng.h"
@@ -51,9 +52,9 @@ class Step {
   }
   [[nodiscard]] Prng& random() { return random_; }
 
-  // The wall clock, corrected if the coordinator found it too far ahead.
-  [[nodiscard]] std::int64_t wall_millis() const { return now_.wall_millis + clock_shift_; }
-  [[nodiscard]] std::int64_t clock_shift() const { return clock_shift_; }
+  // The wall clock, corrected by its offset from the coordinator's.
+  [[nodiscard]] std::int64_t wall_millis() const { return now_.wall_millis + clock_.offset(); }
+  [[nodiscard]] std::int64_t clock_offset() const { return clock_.offset(); }
   [[nodiscard]] HlcClock& hlc() { return hlc_; }
   [[nodiscard]] Hlc timestamp() { return hlc_.tick(wall_millis()); }
   // Also not behind the coordinator's clock. A write must be later than the writes before it, even
@@ -63,11 +64,8 @@ class Step {
         wall_millis(),
         coordinator_millis_ > 0 ? coordinator_millis_ + (now() - coordinator_heard_).count : 0));
   }
-  void note_coordinator_clock(std::int64_t wall_millis) {
-    coordinator_millis_ = std::min<std::int64_t>(wall_millis, HlcClock::kMillisMax / 2);
-    coordinator_heard_ = now();
-  }
-  void shift_clock(std::int64_t millis);
+  // The coordinator's clock showed this after `asked`. Returns the change of the offset.
+  std::int64_t note_coordinator_clock(std::int64_t wall_millis, Instant asked);
 
   [[nodiscard]] Actions& actions() { return *actions_; }
   [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
@@ -105,11 +103,11 @@ class Step {
   const Incarnation process_;
   std::uint64_t calls_ = 0;
   HlcClock hlc_;
-  std::int64_t clock_shift_ = 0;
   std::int64_t coordinator_millis_ = 0;  // its wall clock at `coordinator_heard_`; 0: unknown
   Instant coordinator_heard_;
   std::map<std::string, std::uint64_t> counters_;
-  SideTables tables_{options_.swarm, [this](const char* counter) { count(counter); }};
+  SideTables tables_;
+  CorrectedClock clock_;
   std::vector<Component*> components_;
   std::vector<DeliveryFilter*> filters_;
   Now now_;

@@ -9,6 +9,7 @@
 // the clock, so one agent from the future can't drag everybody along. A full counter carries into
 // the milliseconds; it never wraps.
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 
@@ -25,6 +26,12 @@ struct Hlc {
   [[nodiscard]] constexpr std::uint64_t counter() const { return bits & 0xffff; }
   friend constexpr auto operator<=>(Hlc, Hlc) = default;
 };
+
+[[nodiscard]] constexpr Hlc shifted(Hlc hlc, std::int64_t millis) {
+  return Hlc::of(static_cast<std::uint64_t>(
+                     std::max<std::int64_t>(static_cast<std::int64_t>(hlc.millis()) + millis, 1)),
+                 hlc.counter());
+}
 
 class HlcClock {
  public:

@@ -93,6 +93,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setWallMillis(from.wall_millis);
   to.setWindow(from.window);
   to.setHeartbeatMillis(from.heartbeat_millis);
+  to.setHasSignedKeys(from.has_signed_keys);
   to.setPrivateKeys(from.private_keys);
   to.setView(from.view);
   to.setLevel(number_of(from.level));
@@ -124,7 +125,8 @@ Welcome read(wire::Welcome::Reader from) {
           .revision_base = read_revision(from.getRevisionBase()),
           .tree_merges = read_tree_merges(from.getTreeMerges()),
           .public_through = read_revision(from.getPublicThrough()),
-          .other_view_through = read_revision(from.getOtherViewThrough())};
+          .other_view_through = read_revision(from.getOtherViewThrough()),
+          .has_signed_keys = from.getHasSignedKeys()};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {
@@ -202,6 +204,7 @@ void write(wire::AgentHeartbeat::Builder to, const AgentHeartbeat& from) {
   write_list(from.confirmed, [&](unsigned size) { return to.initConfirmed(size); }, write);
   write_incarnations(from.incarnations, [&](unsigned size) { return to.initIncarnations(size); });
   to.setOldestOffer(from.oldest_offer.bits);
+  to.setClockOffsetMillis(from.clock_offset_millis);
 }
 
 AgentHeartbeat read(wire::AgentHeartbeat::Reader from) {
@@ -211,7 +214,8 @@ AgentHeartbeat read(wire::AgentHeartbeat::Reader from) {
           .broadcast = read_broadcast(from.getBroadcast()),
           .confirmed = read_own(from.getConfirmed(), "confirmed"),
           .incarnations = read_incarnations(from.getIncarnations()),
-          .oldest_offer = {from.getOldestOffer()}};
+          .oldest_offer = {from.getOldestOffer()},
+          .clock_offset_millis = from.getClockOffsetMillis()};
 }
 
 void write(wire::HeartbeatAck::Builder to, const HeartbeatAck& from) {

@@ -169,27 +169,32 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   to.setCountedAt(entry.base.counted_at.value());
   to.setOwnPut(entry.base.own_put.value());
   to.setOnline(entry.base.online);
-  to.setOverrules(entry.base.overrules);
   to.setOfDocument(entry.base.of_document);
   to.setAfterOffer(entry.base.after_offer.bits);
+  to.setBaseGiven(entry.base.given.has_value());
+  to.setBase(entry.base.given.value_or(Revision()).value());
+  if (const auto& targets = entry.base.targets; !targets.empty())
+    to.setTargets(kj::arrayPtr(targets.data(), targets.size()));
 }
 
 // Without its checks, which Mutation makes for all entries together.
 Entry read_entry(wire::Entry::Reader from) {
   if (read_ephemeral(from.getValueClass()))
     refuse("mutation: expected durable writes, got an ephemeral one");
-  Entry entry{
-      .key = Key(view_of(from.getKey())),
-      .expect = read_expect(from.getExpect()),
-      .op = read_op(from.getOp()),
-      .metadata = read_metadata(from.getMetadata()),
-      .signature = from.hasSignature() ? std::optional(read_array<sizeof(Signature)>(
-                                             from.getSignature(), "signature"))
-                                       : std::nullopt,
-      .saw_absent = from.getSawAbsent(),
-      .seen = read_revision(from.getSeen()),
-      .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()), from.getOnline(),
-               from.getOverrules(), from.getOfDocument(), Hlc{from.getAfterOffer()}}};
+  Entry entry{.key = Key(view_of(from.getKey())),
+              .expect = read_expect(from.getExpect()),
+              .op = read_op(from.getOp()),
+              .metadata = read_metadata(from.getMetadata()),
+              .signature = from.hasSignature() ? std::optional(read_array<sizeof(Signature)>(
+                                                     from.getSignature(), "signature"))
+                                               : std::nullopt,
+              .saw_absent = from.getSawAbsent(),
+              .seen = read_revision(from.getSeen()),
+              .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()),
+                       from.getOnline(), from.getOfDocument(), Hlc{from.getAfterOffer()}}};
+  if (from.getBaseGiven()) entry.base.given = read_revision(from.getBase());
+  check_count(from.getTargets(), limits::kValueBytes, "targets");
+  for (const std::uint64_t hash : from.getTargets()) entry.base.targets.push_back(hash);
   if (from.getExpect().isConditions()) {
     ByteReader in("conditions", view_of(from.getExpect().getConditions()));
     read_conditions(in, entry);

@@ -222,9 +222,12 @@ struct Entry {
   countedAt @19 :UInt64;
   ownPut @20 :UInt64;
   online @21 :Bool;
-  overrules @22 :Bool;
+  unused22 @22 :Bool;
   ofDocument @23 :Bool;
   afterOffer @24 :UInt64;
+  baseGiven @25 :Bool;
+  base @26 :UInt64;
+  targets @27 :List(UInt64);
 }
 
 struct Mutation {
@@ -313,6 +316,7 @@ struct Welcome {
   revisionBase @16 :UInt64;
   publicThrough @17 :UInt64;
   otherViewThrough @18 :UInt64;
+  hasSignedKeys @19 :Bool;
 }
 
 struct Refused {
@@ -363,6 +367,7 @@ struct AgentHeartbeat {
   confirmed @5 :List(OwnThrough);
   incarnations @6 :List(UInt64);
   oldestOffer @7 :UInt64;
+  clockOffsetMillis @8 :UInt64;
 }
 
 struct HeartbeatAck {

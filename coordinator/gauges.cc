@@ -32,6 +32,9 @@ CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
     const AgentTotals agents = swarm.lost_agents.totals();
     gauges.agents = agents.by_health;
     gauges.lag_max = agents.max_lag;
+    for (const Session* session : step.sessions().of_swarm(id))
+      gauges.clock_offset_millis_max =
+          std::max(gauges.clock_offset_millis_max, session->clock_offset_millis);
   }
   return all;
 }

@@ -29,6 +29,7 @@ struct SwarmGauges {
   std::uint64_t entities = 0;
   std::uint64_t entities_without_zone = 0;
   std::uint64_t lag_max = 0;
+  std::uint64_t clock_offset_millis_max = 0;
   std::array<std::uint64_t, 4> agents{};  // indexed by Health
 };
 

@@ -291,6 +291,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.longest_round_millis =
       std::min(kRoundMillisMax, std::max(step_.options().round_timeout_millis,
                                          step_.options().policies.longest_timeout_millis()));
+  welcome.has_signed_keys = step_.options().policies.has_signed_keys();
   welcome.tree_merges = step_.options().policies.tree_merges();
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   const SwarmRow* const row = swarms_.row_of(hello.swarm);
@@ -400,6 +401,7 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
   }
   session.heartbeat_number = beat.number;
   session.cursor = beat.cursor;
+  session.clock_offset_millis = beat.clock_offset_millis;
   const bool advanced = std::exchange(session.broadcast, beat.broadcast) < beat.broadcast;
   Swarm* swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;

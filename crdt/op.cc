@@ -26,6 +26,7 @@ std::string_view verb_of(const Op& op) {
       Overload{[](const PutOp&) { return Word("put"); },
                [](const DeleteOp& del) { return Word(del.purge ? "purge" : "delete"); },
                [](const ReplaceOp&) { return Word("replace"); },
+               [](const PatchOp&) { return Word("patch"); },
                [](const IncrOp&) { return Word("incr"); },
                [](const SetAddOp&) { return Word("add"); },
                [](const SetRemoveOp&) { return Word("remove"); },
@@ -50,6 +51,7 @@ std::optional<ValueType> type_needed(const Op& op) {
   return std::visit(
       Overload{[](const DeleteOp&) { return Needed(); }, [](const ClearOp&) { return Needed(); },
                [](const SettleOp&) { return Needed(); },
+               [](const PatchOp&) { return Needed(ValueType::kRegister); },
                [](const ResetOp&) { return Needed(ValueType::kResettableCounter); },
                [](const EscrowOp&) { return Needed(ValueType::kBoundedCounter); },
                [](const FieldOp&) { return Needed(ValueType::kMap); },
@@ -111,6 +113,7 @@ std::size_t input_bytes(const Op& op) {
       Overload{
           [](const PutOp& put) { return put.bytes.size(); },
           [](const ReplaceOp& replace) { return replace.bytes.size(); },
+          [](const PatchOp& patch) { return patch.text.size(); },
           [](const DeleteOp&) { return std::size_t{0}; },
           [](const ClearOp&) { return std::size_t{0}; },
           [](const SetAddOp& add) { return input_bytes(add.elements); },

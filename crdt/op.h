@@ -116,6 +116,13 @@ struct ReplaceOp {
   friend bool operator==(const ReplaceOp&, const ReplaceOp&) = default;
 };
 
+// Changes the JSON in a register: a merge patch or a list of operations;
+// resolver/json/json_patch.h.
+struct PatchOp {
+  std::string text;
+  friend bool operator==(const PatchOp&, const PatchOp&) = default;
+};
+
 // An operation on a field of a map. Path: the names from the outermost map on; all but the last are
 // fields of type map, which are made where they are missing. A DeleteOp removes the last one, of
 // the given type or, without one, of every type.
@@ -128,7 +135,7 @@ struct FieldOp {
 };
 
 using Op = std::variant<PutOp, DeleteOp, IncrOp, SetAddOp, SetRemoveOp, ClearOp, RaiseOp, FlagOp,
-                        ResetOp, EscrowOp, EditOp, FieldOp, SettleOp, ReplaceOp>;
+                        ResetOp, EscrowOp, EditOp, FieldOp, SettleOp, ReplaceOp, PatchOp>;
 struct NestedOp {
   Op op;
 };

@@ -34,6 +34,7 @@ enum class Verb : std::uint8_t {
   // Like kIncr and kEscrow, with a fraction after the whole part.
   kDecimalIncr = 14,
   kDecimalEscrow = 15,
+  kPatch = 16,
 };
 
 struct WriteOp {
@@ -57,6 +58,10 @@ struct WriteOp {
   void operator()(const ReplaceOp& op) const {
     begin(Verb::kReplace, op.type);
     out.string(op.bytes);
+  }
+  void operator()(const PatchOp& op) const {
+    begin(Verb::kPatch);
+    out.string(op.text);
   }
   void operator()(const IncrOp& op) const {
     begin(op.amount.is_whole() ? Verb::kIncr : Verb::kDecimalIncr, op.type);
@@ -253,6 +258,8 @@ class OpReader {
         return DeleteOp{true};
       case Verb::kReplace:
         return ReplaceOp{type(), std::string(in_.string(limits::kFrameBytes))};
+      case Verb::kPatch:
+        return PatchOp{std::string(in_.string(limits::kValueBytes))};
       case Verb::kDelete:
         if (depth == 0) in_.fail("a removal must target a field");
         return DeleteOp{};

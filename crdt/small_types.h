@@ -45,8 +45,7 @@ struct Register {
 };
 
 // Every concurrent write is kept until somebody who has seen them writes. Invariant: siblings are
-// sorted by dot. Bound: limits::kSiblings; beyond it the one with the least (HLC, agent id) goes,
-// and a receipt names it.
+// sorted by dot. Bound: limits::kSiblings; a further concurrent write is refused.
 struct Sibling {
   Dot dot;
   Hlc hlc;

@@ -99,7 +99,7 @@ void add_outcome(Json& out, const Outcome& outcome) {
   if (outcome.conflict != ConflictKind::kNone) {
     out.set("conflict", tree::conflict_name(outcome.key, outcome.conflict));
     // Where the write was merged, what stands is in the change that it made.
-    if (exit_code(outcome.code) != 0 || outcome.committed)
+    if (!outcome.changed || outcome.committed)
       out.set("committed", record_json({outcome.key, outcome.committed}));
   }
   if (outcome.returned) out.set("returned", value_json(*outcome.returned));

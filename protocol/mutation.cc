@@ -22,6 +22,15 @@ std::size_t wire_size(const Outcome& outcome) {
   return size;
 }
 
+bool report_partial_loss(Outcome& outcome) {
+  // The edit of a deleted tree node has lost nothing: it undoes or disputes the deletion.
+  if (outcome.code != Code::kCommitted || outcome.conflict == ConflictKind::kNone ||
+      outcome.conflict == ConflictKind::kDeleteUpdate)
+    return false;
+  outcome.code = Code::kConflict;
+  return true;
+}
+
 bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& next) {
   const auto is_plain_commit = [](const Outcome& outcome) {
     // Stops compiling when Outcome gains a field.

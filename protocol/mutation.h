@@ -59,13 +59,17 @@ struct BaseDetails {
   // write is later than all commits, an append goes to the real end, and with `saw_absent` a
   // deletion counts as seen.
   bool online = false;
-  // This patch was applied again, and replaces something that a concurrent write had changed.
-  bool overrules = false;
   // This operation is meant for the JSON in a register, so it must not create a key of its type.
   bool of_document = false;
   // The id of the writer's last offer or report for the key, if it has not read the key since. This
   // put or delete supersedes that offer, or else starts from it.
   Hlc after_offer = {};
+  // The version that the application has named. It overrides all else that the writer had seen, and
+  // the writer's own later writes count as concurrent.
+  std::optional<Revision> given = {};
+  // Of a change of part of a document: its targets as the writer saw them;
+  // resolver/patch_targets.h.
+  std::vector<std::uint64_t> targets = {};
   friend bool operator==(const BaseDetails&, const BaseDetails&) = default;
 };
 
@@ -120,6 +124,7 @@ struct Mutation {
 
 // The revision at which the writer had seen the entry's key, in the epoch of the context.
 [[nodiscard]] inline Revision revision_seen(const Mutation& mutation, const Entry& entry) {
+  if (entry.base.given) return *entry.base.given;
   return entry.seen > mutation.context.seen ? entry.seen : mutation.context.seen;
 }
 
@@ -148,6 +153,9 @@ struct Outcome {
            code == Code::kRejected || code == Code::kDenied;
   }
 };
+// Makes a commit that dropped some of its write's changes a conflict, which is how the application
+// must see it. Returns false for any other outcome.
+bool report_partial_loss(Outcome& outcome);
 [[nodiscard]] bool operator==(const Outcome& a, const Outcome& b);
 // True if `next` can join a run of `length` commits that begins with `first`: both say only that a
 // write was committed, and its revision is the next one.

@@ -29,9 +29,10 @@ constexpr std::uint8_t kSawAbsent = 32;
 constexpr std::uint8_t kHasSeen = 64;
 constexpr std::uint8_t kHasBase = 128;
 constexpr std::uint8_t kBaseOnline = 1;
-constexpr std::uint8_t kBaseOverrules = 2;
+constexpr std::uint8_t kBaseGiven = 2;
 constexpr std::uint8_t kBaseOfDocument = 4;
 constexpr std::uint8_t kBaseAfterOffer = 8;
+constexpr std::uint8_t kBaseTargets = 16;
 
 // A larger buffer is freed instead of being reused.
 constexpr std::size_t kReusedValueBytes = 4096;
@@ -75,10 +76,14 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
   if (!has_base) return;
   out.number(base.counted_at.value());
   out.number(base.own_put.value());
-  out.number(bit_if(base.online, kBaseOnline) | bit_if(base.overrules, kBaseOverrules) |
+  out.number(bit_if(base.online, kBaseOnline) | bit_if(base.given.has_value(), kBaseGiven) |
+             bit_if(!base.targets.empty(), kBaseTargets) |
              bit_if(base.of_document, kBaseOfDocument) |
              bit_if(base.after_offer != Hlc{}, kBaseAfterOffer));
   if (base.after_offer != Hlc{}) out.fixed64(base.after_offer.bits);
+  if (base.given) out.number(base.given->value());
+  if (!base.targets.empty()) out.number(base.targets.size());
+  for (const std::uint64_t hash : base.targets) out.fixed64(hash);
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
@@ -207,11 +212,13 @@ void MutationReader::read(Entry& entry) {
   entry.base.counted_at = Revision(in_.number(limits::kNumberMax));
   entry.base.own_put = Seq(in_.number(limits::kNumberMax));
   const std::uint64_t base_flags =
-      in_.number(kBaseOnline | kBaseOverrules | kBaseOfDocument | kBaseAfterOffer);
+      in_.number(kBaseOnline | kBaseGiven | kBaseOfDocument | kBaseAfterOffer | kBaseTargets);
   entry.base.online = (base_flags & kBaseOnline) != 0;
-  entry.base.overrules = (base_flags & kBaseOverrules) != 0;
   entry.base.of_document = (base_flags & kBaseOfDocument) != 0;
   if ((base_flags & kBaseAfterOffer) != 0) entry.base.after_offer = {in_.fixed64()};
+  if ((base_flags & kBaseGiven) != 0) entry.base.given = Revision(in_.number(limits::kNumberMax));
+  if ((base_flags & kBaseTargets) != 0) entry.base.targets.resize(in_.count(sizeof(std::uint64_t)));
+  for (std::uint64_t& hash : entry.base.targets) hash = in_.fixed64();
 }
 
 void MutationReader::read_op(std::uint8_t form, Op& op) {

@@ -46,6 +46,8 @@ enum class AuxTable : char {
   kMigratedRecords = 'n',   // key -> MigratedRecord
   kSchedules = 'z',         // name -> progress and last result; schedule_service.cc
   kLastOffers = 'l',        // hash of a key and an agent -> its last report or offer; last_offers.h
+  kSignatures = 'x',        // "optional" if no policy required them at the last welcome
+  kClockOffset = 'c',       // "offset" -> the agent's clock error; corrected_clock.h
   kEphemeralWriters = 'w'   // hash of a key -> its last writer, and since when
 };
 // A row of a side table; see protocol/side_tables.h.

@@ -105,8 +105,7 @@ Status check_field(const FieldOp& field) {
     if (!is_utf8(name)) return refused("field name: expected UTF-8, got other bytes");
   }
   const Op& nested = field.op->op;
-  if (std::holds_alternative<ClearOp>(nested) || std::holds_alternative<FieldOp>(nested) ||
-      std::holds_alternative<SettleOp>(nested) || std::holds_alternative<ReplaceOp>(nested))
+  if (is_one_of<ClearOp, FieldOp, SettleOp, ReplaceOp, PatchOp>(nested))
     return refused("field: the operation must apply to a single value");
   if (field.removed_type && !std::holds_alternative<DeleteOp>(nested))
     return refused("field: expected a type only with a removal");
@@ -190,6 +189,7 @@ struct CheckOp {
     return check_register(settle.value.content, settle.value.bytes);
   }
   Status operator()(const ReplaceOp& replace) const { return check_bytes(replace.bytes); }
+  Status operator()(const PatchOp& patch) const { return check_bytes(patch.text); }
   Status operator()(const FieldOp& field) const { return check_field(field); }
   Status operator()(const auto&) const { return {}; }
 };
@@ -291,13 +291,16 @@ bool readable_again(const Record& record) {
 
 std::size_t input_bytes(const Entry& entry) {
   constexpr std::size_t kPairOverhead = 16;  // in a frame, as of elements
-  std::size_t size = entry.key.value().size() + input_bytes(entry.op);
+  std::size_t size = entry.key.value().size() + input_bytes(entry.op) +
+                     sizeof(std::uint64_t) * entry.base.targets.size();
   for (const auto& [name, text] : entry.metadata) size += name.size() + text.size() + kPairOverhead;
   for (const Dependency& one : entry.dependencies) size += one.key.value().size() + kPairOverhead;
   return size;
 }
 
 Status check_entry(const Entry& entry) {
+  if (std::holds_alternative<PatchOp>(entry.op) && entry.key.value().starts_with('~'))
+    return refused("a reserved key cannot be patched");
   if (std::holds_alternative<ClearOp>(entry.op)) {
     if (!entry.key.empty())
       return refused("clear: expected an empty key; use delete to remove one key");

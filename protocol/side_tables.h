@@ -96,6 +96,9 @@ inline constexpr auto kSideTables = [] {
       {kRefusedWork, kSynced, kOfAgent, 10'000, 64 * kMiB},
       // Merges the older half into one row.
       {kReceivedVersions, kUnsynced, kOfAgent, 0, 4 * kMiB},
+      // One row each.
+      {kSignatures, kUnsynced, kOfAgent, 1},
+      {kClockOffset, kUnsynced, kOfAgent, 1},
       // Evicts the least recently used.
       {kCachedValues, kUnsynced, kOfAgent | kErasedByClear | kHoldsValues, 0, 32 * kMiB},
   });

@@ -1,7 +1,7 @@
 #pragma once
 
 // A write can give its key a time to live. The duration travels and is stored as reserved metadata,
-// so it survives restarts and snapshots and is replaced by the next write.
+// so it survives restarts and snapshots and is replaced by the next write of the whole value.
 
 #include <cstdint>
 #include <optional>

@@ -11,6 +11,7 @@
 #include "protocol/actor.h"
 #include "protocol/detached.h"
 #include "resolver/concurrent.h"
+#include "resolver/patch_targets.h"
 #include "resolver/returned_value.h"
 #include "resolver/update.h"
 
@@ -56,9 +57,19 @@ const Value* merge_target(const Op& op, const std::optional<Value>& value) {
   return value && !starts_sequence(op, *value) ? &*value : nullptr;
 }
 
-// Returns nothing unless this is a typed operation that fits the JSON in a register.
+Verdict patch_document(const PatchOp& patch, const Register* document) {
+  Result<Register> patched = apply_patch(document, patch.text);
+  if (!patched) return Verdict::rejects(Reason::kInvalid, std::move(patched.error().text));
+  if (document != nullptr && *patched == *document) return Verdict::nothing();
+  return Verdict::applies(*std::move(patched));
+}
+
+// Returns nothing unless this is a patch or a typed operation that fits the JSON in a register.
 std::optional<Verdict> edit_document(const Op& op, const Value* held, const Author& author) {
   const auto* document = std::get_if<Register>(held);
+  if (const auto* patch = std::get_if<PatchOp>(&op);
+      patch != nullptr && (held == nullptr || document != nullptr))
+    return patch_document(*patch, document);
   if (document == nullptr || type_needed(op).value_or(ValueType::kRegister) == ValueType::kRegister)
     return std::nullopt;
   return merge_into_document(op, *document, author.appends);
@@ -81,7 +92,7 @@ struct Situation {
   }
   // True if the writer may have seen the key, and its deletion may have been compacted since.
   [[nodiscard]] bool may_miss_deletion() const {
-    return author.seen < standing.floor && !entry.saw_absent;
+    return author.seen < standing.floor && !entry.saw_absent && entry.base.given != Revision();
   }
   [[nodiscard]] MergeSetting merging() const {
     // Folding a new key up to the floor would refuse its writer's next queued writes.
@@ -165,9 +176,16 @@ std::optional<Verdict> check_type(const Situation& s) {
 }
 
 // A register's put or delete that meets a concurrent record.
-Verdict settle_register(const Situation& s, std::optional<Register> value) {
-  const ConcurrentWrite write{s.entry.key, *s.current(), std::move(value),    s.author,
-                              s.policy,    s.policies,   s.standing.ancestor, s.standing.alone};
+Verdict settle_register(const Situation& s, std::optional<Register> value,
+                        bool has_ancestor = true) {
+  const ConcurrentWrite write{s.entry.key,
+                              *s.current(),
+                              std::move(value),
+                              s.author,
+                              s.policy,
+                              s.policies,
+                              has_ancestor ? s.standing.ancestor : nullptr,
+                              s.standing.alone};
   return s.standing.settle != nullptr ? (*s.standing.settle)(write) : settle_concurrent(write);
 }
 
@@ -239,7 +257,7 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
     copy.own_through.push_back({author.incarnation, mine->seq});
     return copy;
   }
-  if (current == nullptr) return std::nullopt;
+  if (current == nullptr || entry.base.given) return std::nullopt;
   const BaseDetails& base = entry.base;
   const bool follows_put =
       base.own_put && current->writer == Writer{author.agent, author.incarnation, base.own_put};
@@ -258,25 +276,78 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   return std::nullopt;
 }
 
-// If the author has missed a change, the result is a value that nobody has seen.
-std::optional<Verdict> judge_document(const Situation& s) {
-  if (s.policy.type.value_or(ValueType::kRegister) != ValueType::kRegister) return std::nullopt;
-  std::optional<Verdict> verdict = edit_document(s.entry.op, s.target(), s.author);
-  if (verdict && verdict->kind == Kind::kApply) verdict->merged = s.concurrent();
+// Without hashes or an ancestor, any target that exists may be new to the author.
+std::vector<std::uint64_t> targets_seen(const Situation& s) {
+  if (!s.entry.base.targets.empty()) return s.entry.base.targets;
+  return PatchTargets(s.entry.op, register_in(s.standing.ancestor)).hashes();
+}
+
+// The policy decides the contested targets as it would a put. If they lose, the rest applies.
+Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested contested) {
+  const Register* const ancestor = register_in(s.standing.ancestor);
+  std::optional<Verdict> on_ancestor;
+  if (ancestor != nullptr && s.policy.strategy == Strategy::kMerge && contested.rest)
+    on_ancestor = edit_document(s.entry.op, &*s.standing.ancestor->value, s.author);
+  const bool merges = on_ancestor && on_ancestor->kind == Kind::kApply;
+  if (merges) result = std::get<Register>(*std::move(on_ancestor->value));
+  Verdict verdict = settle_register(s, result, merges);
+  if (verdict.kind == Kind::kConflict && !merges && contested.rest &&
+      *contested.rest != *register_in(s.current())) {
+    verdict = Verdict::applies(*std::move(contested.rest), fmt::format("patch({})", verdict.rule));
+    verdict.conflict = ConflictKind::kFieldConflict;
+    verdict.text =
+        fmt::format("applied in part: {} changed the same fields, which were kept: {}",
+                    concurrent_writer(*s.current(), s.author), first_of(contested.pointers));
+  }
+  verdict.merged = verdict.kind == Kind::kApply;
+  verdict.weighed = std::move(result);
   return verdict;
 }
 
-// Without an ancestor, any member that exists may be new to the author.
-bool replaces_unseen_member(const Situation& s) {
-  if (!is_one_of<PutOp, DeleteOp>(op_at_path(s.entry.op))) return false;
-  const Register* const known = register_in(s.standing.ancestor);
-  const std::vector<std::string>& path = field_path(s.entry.op);
-  return member_at(*register_in(s.current()), path) != (known ? member_at(*known, path) : Json());
+// If the author has missed a change, the result is a value that nobody has seen.
+std::optional<Verdict> judge_document(const Situation& s, bool expected) {
+  if (!s.live() || s.policy.type.value_or(ValueType::kRegister) != ValueType::kRegister)
+    return std::nullopt;
+  std::optional<Verdict> verdict = edit_document(s.entry.op, s.target(), s.author);
+  if (!verdict) return verdict;
+  if (verdict->kind == Kind::kApply) verdict->merged = s.concurrent();
+  const BaseDetails& base = s.entry.base;
+  // A connected writer without a replica acts on the latest value.
+  const bool may_overlap = s.concurrent() && !(base.online && !base.given && base.targets.empty());
+  // Positions also move if an earlier write of the author was refused.
+  const bool has_hashes = !base.targets.empty() && std::holds_alternative<PatchOp>(s.entry.op) &&
+                          patch_form_of(std::get<PatchOp>(s.entry.op).text) == PatchForm::kList;
+  if (expected || !replaces_part(s.entry.op) || !(may_overlap || has_hashes)) return verdict;
+  const PatchTargets targets(s.entry.op, register_in(s.current()));
+  const std::vector<std::uint64_t> seen = targets_seen(s);
+  if (targets.misses_position(seen))
+    return Verdict::conflicts(
+        ConflictKind::kFieldConflict,
+        fmt::format("the patch names a position in an array of '{}' that has changed since; read "
+                    "the key and write again",
+                    s.entry.key.value()));
+  if (verdict->kind != Kind::kApply || !may_overlap) return verdict;
+  const auto& result = std::get<Register>(*verdict->value);
+  PatchTargets::Contested contested = targets.contested(seen, result);
+  return contested.pointers.empty() ? *std::move(verdict)
+                                    : settle_part(s, result, std::move(contested));
+}
+
+// A patch that creates its key is a put.
+Verdict judge_first_patch(const Situation& s, const PatchOp& patch, bool expected) {
+  Verdict created = patch_document(patch, nullptr);
+  if (created.kind != Kind::kApply) return created;
+  const auto& value = std::get<Register>(*created.value);
+  Verdict verdict = judge_put(s, {value.content, value.bytes}, expected);
+  verdict.weighed = value;
+  return verdict;
 }
 
 Verdict judge_op(const Situation& s, bool expected) {
   const auto* put = std::get_if<PutOp>(&s.entry.op);
   if (put != nullptr && put->type == ValueType::kRegister) return judge_put(s, *put, expected);
+  if (const auto* patch = std::get_if<PatchOp>(&s.entry.op))
+    return judge_first_patch(s, *patch, expected);
   if (std::holds_alternative<DeleteOp>(s.entry.op)) return judge_delete(s, expected);
   const Value* held = s.target();
   Verdict verdict = merge_op(s.entry.op, held, s.merging());
@@ -331,7 +402,7 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
         "lww");
   if (edits_other_value(entry, s.current()))
     return Verdict::conflicts(ConflictKind::kDeleteUpdate, other_value_text(entry.key));
-  std::optional<Verdict> edited = judge_document(s);
+  std::optional<Verdict> edited = judge_document(s, expected);
   if (std::optional<Verdict> verdict = edited ? std::nullopt : check_type(s))
     return *std::move(verdict);
 
@@ -347,8 +418,6 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
   }
 
   Verdict verdict = edited ? *std::move(edited) : judge_op(s, expected);
-  if (s.live() && (entry.base.overrules || (edited && verdict.merged && replaces_unseen_member(s))))
-    verdict.overruled = Dot{s.current()->version, 0, s.current()->writer};
   if (verdict.kind != Kind::kApply || !verdict.value || !grows(entry.op)) return verdict;
   if (policy.elements_max && count_of(*verdict.value) > *policy.elements_max &&
       (!s.live() || count_of(*verdict.value) > count_of(*s.current()->value))) {
@@ -369,7 +438,7 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
 bool improves_stamp(const Entry& entry, const Record& record, const Author& author,
                     const Policy& policy) {
   if (policy.strategy == Strategy::kLww && register_in(&record) != nullptr &&
-      std::holds_alternative<PutOp>(op_at_path(entry.op)))
+      is_one_of<PutOp, PatchOp>(op_at_path(entry.op)))
     return author.hlc > record.stamp();
   if (!std::holds_alternative<std::monostate>(entry.expect) ||
       !(record.live() ? register_in(entry.op) && register_in(entry.op) == register_of(&record)

@@ -22,18 +22,6 @@ constexpr std::int64_t kEarliestMillis = std::int64_t{24} * 3600 * 1000;
 // Of the fields that an outcome names, which is stored with them.
 constexpr std::size_t kNamedBytes = 1'024;
 
-// At least the first one, or how it begins.
-std::string first_of(const std::vector<std::string>& fields) {
-  std::string text;
-  std::size_t named = 0;
-  for (; named < fields.size(); ++named) {
-    if (named > 0 && text.size() + fields[named].size() > kNamedBytes) break;
-    text += (named > 0 ? ", " : "") + beginning_of(fields[named], kNamedBytes);
-  }
-  if (named < fields.size()) text += fmt::format(" and {} more", fields.size() - named);
-  return text;
-}
-
 ConflictKind conflict_kind(const ConcurrentWrite& w) {
   return w.standing.live() == w.value.has_value() ? ConflictKind::kConcurrentUpdate
                                                   : ConflictKind::kDeleteUpdate;
@@ -277,6 +265,17 @@ class Chain {
 };
 
 }  // namespace
+
+std::string first_of(const std::vector<std::string>& fields) {
+  std::string text;
+  std::size_t named = 0;
+  for (; named < fields.size(); ++named) {
+    if (named > 0 && text.size() + fields[named].size() > kNamedBytes) break;
+    text += (named > 0 ? ", " : "") + beginning_of(fields[named], kNamedBytes);
+  }
+  if (named < fields.size()) text += fmt::format(" and {} more", fields.size() - named);
+  return text;
+}
 
 std::string concurrent_writer(const Record& record, const Author& author) {
   return author.wrote(record.writer) ? "another writer" : actor_name(record.writer.agent).value();

@@ -15,7 +15,9 @@
 //   keep     | conflict
 
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "crdt/rules/author.h"
 #include "crdt/rules/verdict.h"
@@ -38,6 +40,9 @@ struct ConcurrentWrite {
 };
 
 [[nodiscard]] Verdict settle_concurrent(const ConcurrentWrite& write);
+
+// Lists the first fields for an outcome's text: at least one, or how it begins.
+[[nodiscard]] std::string first_of(const std::vector<std::string>& fields);
 
 // Who made the change that the author has missed. If the record is the author's own, an earlier
 // change is meant, whose writer is not known any more.

@@ -277,6 +277,10 @@ std::int64_t Policies::longest_timeout_millis() const {
   return longest;
 }
 
+bool Policies::has_signed_keys() const {
+  return std::ranges::any_of(by_prefix_, [](const auto& one) { return one.second.signed_writes; });
+}
+
 std::map<std::string, std::string> Policies::tree_merges() const {
   std::map<std::string, std::string> rules;
   for (const auto& [prefix, policy] : by_prefix_) {

@@ -17,6 +17,7 @@ namespace {
 Result<Json> operand_of(const Op& op) {
   if (const std::optional<Register> value = register_in(op)) return to_document(*value);
   if (const auto* field = std::get_if<FieldOp>(&op)) return operand_of(field->op->op);
+  if (const auto* patch = std::get_if<PatchOp>(&op)) return parse_json_document(patch->text);
   if (const auto* incr = std::get_if<IncrOp>(&op)) return to_document(Counter{incr->amount});
   if (const auto* add = std::get_if<SetAddOp>(&op)) return to_document(add->elements);
   if (const auto* raise = std::get_if<RaiseOp>(&op)) return to_document(MaxValue{raise->value});

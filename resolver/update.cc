@@ -7,6 +7,7 @@
 #include "base/json/json_document.h"
 #include "protocol/detached.h"
 #include "resolver/json/json_patch.h"
+#include "resolver/patch_targets.h"
 
 namespace waggle {
 namespace {
@@ -32,6 +33,10 @@ const Value* value_at(const Record* record, const std::vector<std::string>& path
   return type_of(*value) == type ? value : nullptr;
 }
 
+const Register* document_at(const Record* record, const std::vector<std::string>& path) {
+  return std::get_if<Register>(value_at(record, path, ValueType::kRegister));
+}
+
 Op append_op(const Record* standing, std::vector<std::string> path,
              std::vector<std::string> inserted, ValueType type) {
   const Value* value = value_at(standing, path, type);
@@ -49,16 +54,12 @@ Result<PatchForm> patch_form_of(std::string_view patch) {
                 "list of operations (RFC 6902)");
 }
 
-Result<Op> patch_op(const Record* standing, std::vector<std::string> path, PatchForm form,
-                    std::string_view patch) {
-  if (!path.empty() && register_in(standing) != nullptr)
-    return failed(Code::kRejected,
-                  "cannot patch a field: the key holds a register, not a map; name the member in "
-                  "the patch instead");
-  const Value* value = value_at(standing, path, ValueType::kRegister);
+Result<Register> apply_patch(const Register* held, std::string_view patch) {
+  const Result<PatchForm> form = patch_form_of(patch);
+  if (!form) return std::unexpected(form.error());
   std::string_view document;
-  if (value != nullptr) {
-    const auto& reg = std::get<Register>(*value);
+  if (held != nullptr) {
+    const Register& reg = *held;
     if (reg.content == ContentType::kSealed)
       return failed(Code::kRejected,
                     "cannot patch: the value is sealed, and its group key is missing");
@@ -72,10 +73,30 @@ Result<Op> patch_op(const Record* standing, std::vector<std::string> path, Patch
   }
   const Result<std::string> canonical = canonical_json({}, patch);
   if (canonical) patch = *canonical;
-  Result<std::string> patched = form == PatchForm::kMerge ? apply_merge_patch(document, patch)
-                                                          : apply_json_patch(document, patch);
+  Result<std::string> patched = *form == PatchForm::kMerge ? apply_merge_patch(document, patch)
+                                                           : apply_json_patch(document, patch);
   if (!patched) return std::unexpected(std::move(patched.error()));
-  return within(std::move(path), PutOp{ContentType::kJson, *std::move(patched)});
+  return Register{ContentType::kJson, *std::move(patched)};
+}
+
+Result<Op> patch_op(const Record* standing, std::vector<std::string> path, std::string_view patch) {
+  if (!path.empty() && register_in(standing) != nullptr)
+    return failed(Code::kRejected,
+                  "cannot patch a field: the key holds a register, not a map; name the member in "
+                  "the patch instead");
+  Result<Register> patched = apply_patch(document_at(standing, path), patch);
+  if (!patched) return std::unexpected(std::move(patched.error()));
+  return within(std::move(path), PutOp{patched->content, std::move(patched->bytes)});
+}
+
+Result<std::vector<Entry>> patch_entries(Entry entry, const Record* standing,
+                                         const std::string& patch) {
+  const std::vector<std::string> path = field_path(entry.op);
+  Result<Op> op = patch_op(standing, path, patch);
+  if (!op) return std::unexpected(std::move(op.error()));
+  entry.op = *std::move(op);
+  entry.base.targets = PatchTargets(PatchOp{patch}, document_at(standing, path)).hashes();
+  return std::vector{std::move(entry)};
 }
 
 }  // namespace waggle

@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "crdt/op.h"
 #include "crdt/value.h"
+#include "protocol/mutation.h"
 #include "protocol/record.h"
 
 namespace waggle {
@@ -19,6 +20,8 @@ namespace waggle {
 // is none.
 [[nodiscard]] const Value* value_at(const Record* record, const std::vector<std::string>& path,
                                     ValueType type);
+[[nodiscard]] const Register* document_at(const Record* record,
+                                          const std::vector<std::string>& path);
 
 // Inserts behind the end; where there is nothing yet, or a value of another type, at 0. Type: text
 // (one piece of UTF-8) or list.
@@ -31,10 +34,14 @@ enum class PatchForm : std::uint8_t {
 };
 // By how it begins. Errors: kRejected for what is neither an object nor a list.
 [[nodiscard]] Result<PatchForm> patch_form_of(std::string_view patch);
-// Puts the patched JSON document. Errors: kRejected for a patch that does not fit, see
-// resolver/json/json_patch.h, and where a register stands that holds no JSON; whether a value of
-// another type stands is for the coordinator to say.
+// The patched document; `document` is null if there is none. Errors: kRejected for a patch that
+// does not fit, see resolver/json/json_patch.h, and for a register that holds no JSON.
+[[nodiscard]] Result<Register> apply_patch(const Register* document, std::string_view patch);
+// Puts the patched document. The coordinator refuses that if the key has another type.
 [[nodiscard]] Result<Op> patch_op(const Record* standing, std::vector<std::string> path,
-                                  PatchForm form, std::string_view patch);
+                                  std::string_view patch);
+// `entry` with that put at its field path, and with the hashes of the patch's targets.
+[[nodiscard]] Result<std::vector<Entry>> patch_entries(Entry entry, const Record* standing,
+                                                       const std::string& patch);
 
 }  // namespace waggle

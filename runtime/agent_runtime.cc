@@ -14,6 +14,7 @@
 #include "agent/agent.h"
 #include "agent/writing/write_start.h"
 #include "base/check.h"
+#include "memory/database/origin_stamp.h"
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
@@ -323,6 +324,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.explicit_tokens = options.explicit_tokens;
   core.resumes = options.resumes;
   core.run = options.run;
+  if (!options.data.empty()) core.boot = hash128(boot_identity()).low;
   core.process = options.process;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr || options.delivers_state_requests;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/clock_offset.h"
 #include "base/patience.h"
 #include "protocol/messages/claims.h"
 #include "runtime/io/addresses/endpoint.h"
@@ -100,6 +101,7 @@ Status Conversation::join(Instant deadline) {
   std::int64_t delay = kResendMillis;
   std::optional<Error> refused;
   const Instant latest = deadline + silence_max_;
+  const Instant asked = monotonic_now();
   while (true) {
     const Status sent = port_->send(hello_);
     if (!sent && sent.error().code == Code::kRejected) return sent;
@@ -123,6 +125,8 @@ Status Conversation::join(Instant deadline) {
       if (*message == nullptr) continue;
       if (const auto* answer = get_if<Welcome>(message->get())) {
         welcome_ = *answer;
+        clock_offset_ =
+            waggle::clock_offset(clock_offset_, answer->wall_millis, asked, SystemClock().now());
         session_ = answer->session;
         return {};
       }

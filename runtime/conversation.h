@@ -105,6 +105,8 @@ class Conversation {
   [[nodiscard]] std::optional<std::string> revocation(FenceToken token);
 
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }  // the newest
+  // What the last join found that the wall clock lacks to be the coordinator's, in milliseconds.
+  [[nodiscard]] std::int64_t clock_offset() const { return clock_offset_; }
   [[nodiscard]] SessionId session() const { return session_; }
   // Of the coordinator, which hears this client no more.
   [[nodiscard]] const std::optional<Error>& ended() const { return ended_; }
@@ -126,6 +128,7 @@ class Conversation {
   bool progress_reported_ = false;
 
   Welcome welcome_;
+  std::int64_t clock_offset_ = 0;
   SessionId session_;  // 0: hello has to be said
   std::optional<Error> ended_;
   std::vector<std::weak_ptr<Ahead>> ahead_;

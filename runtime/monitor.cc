@@ -30,6 +30,7 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
   std::uint64_t& conflicts = out["conflicts_open"];
   std::uint64_t& dead_tasks = out["dead_letter_tasks"];
   std::uint64_t& lag = out["agent_lag_max"];
+  std::uint64_t& offset = out["agent_clock_offset_ms"];
   std::uint64_t& largest = out["state_bytes_largest"];
   std::uint64_t& detached = out["detached_bytes_largest"];
   std::uint64_t& mail = out["mail_bytes_largest"];
@@ -40,6 +41,7 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
     conflicts += swarm.parked_conflicts;
     dead_tasks += swarm.dead_tasks;
     lag = std::max(lag, swarm.lag_max);
+    offset = std::max(offset, swarm.clock_offset_millis_max);
     largest = std::max(largest, swarm.state_bytes);
     detached = std::max(detached, swarm.detached_bytes);
     mail = std::max(mail, swarm.mail_bytes);

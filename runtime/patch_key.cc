@@ -40,7 +40,10 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     if (!read) return std::unexpected(read.error());
     Result<std::vector<Entry>> entries = make(read->record.get());
     if (!entries) return std::unexpected(std::move(entries.error()));
-    for (Entry& entry : *entries) entry.saw_absent = entry.key == key && !read->record;
+    for (Entry& entry : *entries) {
+      entry.saw_absent = entry.key == key && !read->record;
+      entry.base.targets.clear();  // they would reveal a sealed value
+    }
     // A register has no positions, so the coordinator must know that the edit is an append. An
     // empty array becomes a list instead.
     const Register* const held = appends ? register_in(read->record.get()) : nullptr;
@@ -63,7 +66,7 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
 Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
                           std::int64_t timeout_millis) {
   const auto make = [&](const Record* current) -> Result<std::vector<Entry>> {
-    Result<Op> op = patch_op(current, patch.field, patch.form, patch.text);
+    Result<Op> op = patch_op(current, patch.field, patch.text);
     if (!op) return std::unexpected(std::move(op.error()));
     const bool given = !std::holds_alternative<std::monostate>(patch.expect);
     return std::vector{

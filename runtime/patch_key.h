@@ -34,7 +34,6 @@ using MakeEntries = std::function<Result<std::vector<Entry>>(const Record*)>;
 struct KeyPatch {
   Key key;
   std::vector<std::string> field;  // within maps; none: the key itself
-  PatchForm form = PatchForm::kMerge;
   std::string text;
   Expect expect;  // none: what it was made of
 };

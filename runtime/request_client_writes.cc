@@ -11,6 +11,7 @@
 #include "protocol/messages/writes.h"
 #include "protocol/shape.h"
 #include "protocol/signature.h"
+#include "resolver/returned_value.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {
@@ -133,6 +134,8 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
     p.renew_writer();
     return std::unexpected(std::move(*refused));
   }
+  if (answer && report_partial_loss(*answer))
+    answer->returned = returned_value(mutation.entries, answer->key);
   if (answer) return p.sealing.open(std::move(*answer));
   if (asking.sendings == 0) {
     if (asked.error().code != Code::kTimeout) return std::unexpected(asked.error());

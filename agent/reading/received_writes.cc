@@ -66,9 +66,7 @@ bool ReceivedVersions::filter(Delivery& delivery) {
       settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
   if (write == nullptr) return true;
   const Outcome& outcome = settled->outcome;
-  const bool lost = outcome.code == Code::kCommitted
-                        ? !outcome.changed && outcome.conflict != ConflictKind::kNone
-                        : outcome.final();
+  const bool lost = outcome.final() && outcome.code != Code::kCommitted;
   for (const Entry& entry : write->mutation.entries) {
     const auto found = keys_.find(entry.key);
     if (found == keys_.end()) continue;
@@ -80,7 +78,8 @@ bool ReceivedVersions::filter(Delivery& delivery) {
       settled->takes_in_unseen = true;
     if (!overwrites(entry.op) || !write->is_chosen()) {
       const bool missed_nothing = (is_condition(entry) && write->is_chosen()) ||
-                                  overwrites(entry.op) || entry.base.of_document;
+                                  overwrites(entry.op) || entry.base.of_document ||
+                                  std::holds_alternative<PatchOp>(entry.op);
       // Otherwise only a later put, which may yet be refused, has made the key known.
       const bool is_received = received.read_as || received.recalled;
       if (is_received && missed_nothing && outcome.changed && outcome.key.empty() &&

@@ -194,9 +194,13 @@ void StandingOffers::on_heartbeat(AgentHeartbeat* heartbeat) {
   heartbeat->oldest_offer = oldest;
 }
 
-void StandingOffers::on_clock_reset() {
+void StandingOffers::on_clock_reset(std::int64_t shift_millis) {
   latest_ = {};
-  for (auto& [key, held] : offers_) correct_timestamp(held.offer);
+  for (auto& [key, held] : offers_) {
+    if (shift_millis != 0) held.offer.serial = held.offer.id();
+    held.offer.hlc = shifted(held.offer.hlc, shift_millis);
+    correct_timestamp(held.offer);
+  }
 }
 
 // An offer keeps its id, because a round may already have used it.

@@ -66,7 +66,7 @@ class StandingOffers final : public Component {
   void on_welcome(const Welcome& welcome) override;
   void on_attached(const Attached& attached) override;
   void on_heartbeat(AgentHeartbeat* heartbeat) override;
-  void on_clock_reset() override;
+  void on_clock_reset(std::int64_t shift_millis) override;
 
  private:
   struct Unread {

@@ -20,7 +20,8 @@ void FirstContext::note_write() {
 
 void FirstContext::note_stored_write(Hlc made) {
   was_offline_ = true;
-  if (!first_write_millis_) first_write_millis_ = static_cast<std::int64_t>(made.millis());
+  if (!first_write_millis_)
+    first_write_millis_ = static_cast<std::int64_t>(made.millis()) - step_.clock_offset();
 }
 
 void FirstContext::on_welcome(const Welcome& welcome) {
@@ -59,7 +60,7 @@ Revision FirstContext::base_of(const Entry& entry, MutationKind kind) const {
     return current;
   // Only the coordinator knows of deletions, and of keys outside the subscriptions.
   if (!held) return follower_.check_held(entry.key) ? Revision() : std::min(last_before_, current);
-  const bool replaces = is_one_of<PutOp, DeleteOp, FlagOp>(op_at_path(entry.op));
+  const bool replaces = is_one_of<PutOp, DeleteOp, FlagOp, PatchOp>(op_at_path(entry.op));
   if (precedes_writes(*held) || !(was_offline_ || replaces)) return current;
   // Positions need an exact version, and the empty view is the only one known.
   return is_edit(entry.op) || last_before_ >= held->version ? Revision() : last_before_;

@@ -50,10 +50,11 @@ struct Pending {
   SessionId made_in;          // the session that was attached when it was made, if any
   std::vector<bool> blind;    // by entry, while that session lasts; empty for a full replica
   Intent intent;
-  Remake remake;               // null unless this process made it as a patch
-  std::uint32_t rebuilds = 0;  // by this process
-  bool derived = false;        // the agent has computed its values from the view
-  bool overtaken = false;      // it repeats a patch, and has yet to be applied to the new value
+  Remake remake;                       // null unless this process made it as a patch
+  std::vector<std::uint64_t> targets;  // with `remake`; see BaseDetails
+  std::uint32_t rebuilds = 0;          // by this process
+  bool derived = false;                // the agent has computed its values from the view
+  bool overtaken = false;  // it repeats a patch, and has yet to be applied to the new value
   std::optional<Error> withdrawn_for;  // if that is not an earlier write
 
   // Null if the write has no entry for the key.

@@ -8,12 +8,12 @@
 #include <fmt/format.h>
 
 #include "agent/writing/key_replay.h"
-#include "agent/writing/patch_targets.h"
 #include "base/limits.h"
 #include "features/tree/rules.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "resolver/own_view.h"
+#include "resolver/patch_targets.h"
 #include "resolver/returned_value.h"
 #include "resolver/update.h"
 
@@ -56,27 +56,23 @@ bool is_repeatable(const Pending* write) {
   return write->is_patch() && write->intent.follows_view && write->intent.expected_unchanged;
 }
 
-Result<Op> patch_again(const Pending& write, const Entry& entry, const Record* actual) {
-  if (write.remake) {
-    Result<std::vector<Entry>> made = (*write.remake)(actual);
-    if (!made) return std::unexpected(std::move(made.error()));
-    if (made->size() != 1) return failed(Code::kRejected, "the update now writes several keys");
-    return std::move(made->front().op);
-  }
-  const Result<PatchForm> form = patch_form_of(write.intent.patch);
-  if (!form) return std::unexpected(form.error());
-  return patch_op(actual, field_path(entry.op), *form, write.intent.patch);
+Result<Entry> patch_again(const Pending& write, const Entry& entry, const Record* actual) {
+  Result<std::vector<Entry>> made =
+      write.remake ? (*write.remake)(actual) : patch_entries(entry, actual, write.intent.patch);
+  if (!made) return std::unexpected(std::move(made.error()));
+  if (made->size() != 1) return failed(Code::kRejected, "the update now writes several keys");
+  return std::move(made->front());
 }
 
-// True if `patched` replaces something in `actual` that the patch was not made for.
-bool overrules(const Intent& intent, const Value* actual, const Op& patched) {
-  const auto* put = std::get_if<PutOp>(&op_at_path(patched));
-  if (put == nullptr || intent.patch.empty()) return false;
-  const Value result = Register{put->content, put->bytes};
-  const std::uint64_t found = hash_of_targets(intent.patch, actual);
-  return found !=
-             (intent.replaced != 0 ? intent.replaced : hash_of_targets(intent.patch, nullptr)) &&
-         found != hash_of_targets(intent.patch, &result);
+// True if `again` may replace something in `actual` that the patch was not made for.
+bool is_contested(const Pending& write, const Entry& again, const Register* actual) {
+  if (actual != nullptr && register_in(again.op) == *actual) return false;
+  if (write.remake) return again.base.targets != write.targets;
+  const PatchOp patch{write.intent.patch};
+  const PatchTargets targets(patch, actual);
+  const std::uint64_t replaced = write.intent.replaced;
+  return targets.misses_position({}) ||
+         targets.digest() != (replaced != 0 ? replaced : PatchTargets(patch, nullptr).digest());
 }
 
 }  // namespace
@@ -94,8 +90,7 @@ class Rebuilder::Pass {
     std::optional<KeyReplay> replay;  // only if a later write may have to be rebuilt
     RecordPtr committed;              // where the replay starts
     std::optional<Revision> at;       // of that
-    Pending* first_repeated = nullptr;
-    Seq last_put;  // that the application chose, or a deletion
+    Seq last_put;                     // that the application chose, or a deletion
     std::vector<OwnThrough> refused;
     CommonPrefix prefix;
     std::size_t rebuilds_max = 0;  // of each write
@@ -117,7 +112,6 @@ class Rebuilder::Pass {
   void replace(Pending& write, Mutation rebuilt);
   [[nodiscard]] bool rebuild(Pending& write, Entry& entry, KeyState& state);
   [[nodiscard]] bool rebuild_patch(Pending& write, Entry& entry, KeyState& state);
-  void note_overruling(Pending& write, Entry& entry, KeyState& state);
   [[nodiscard]] static bool is_committed_in(const KeyState& state, const Pending& write) {
     return write.decided_at && write.decided_at <= state.at;
   }
@@ -350,10 +344,7 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
   if (!overtaken && !lost_condition && !outdated &&
       !state.replay->register_differs(field_path(entry.op)))
     return true;
-  const auto document = [&](const Record* record) {
-    return value_at(record, field_path(entry.op), ValueType::kRegister);
-  };
-  const Value* const actual = document(state.replay->actual());
+  const Register* const actual = document_at(state.replay->actual(), field_path(entry.op));
   // It would bring back a fragment of the document.
   if (intent.replaced != 0 && actual == nullptr &&
       (overtaken || (!entry.saw_absent && state.replay->actual() == nullptr))) {
@@ -363,14 +354,22 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
                                        entry.key.value())};
     return false;
   }
-  if (!overtaken && positions_differ(intent.patch, document(state.replay->believed()), actual))
-    return false;
-  Result<Op> patched = patch_again(write, entry, state.replay->actual());
+  const PatchOp patch{intent.patch};
+  const PatchTargets believed(patch, document_at(state.replay->believed(), field_path(entry.op)));
+  if (!overtaken && PatchTargets(patch, actual).misses_position(believed.hashes())) return false;
+  Result<Entry> patched = patch_again(write, entry, state.replay->actual());
+  // The agent does not know the policy. A connected one has lost only a race, so its patch counts
+  // as the later write.
+  const bool raced = write.made_in && write.made_in == owner_.link_.session() &&
+                     !PatchTargets(patch, actual).misses_position(write.targets);
+  if (patched && overtaken && !raced && is_contested(write, *patched, actual))
+    patched = failed(Code::kConflict,
+                     fmt::format("another writer has changed the same part of '{}' since this "
+                                 "patch was made; read it and write again",
+                                 entry.key.value()));
   if (!patched && overtaken) write.withdrawn_for = patched.error();
   if (!patched) return false;
-  entry.op = *std::move(patched);
-  if (overtaken && state.first_repeated == nullptr) state.first_repeated = &write;
-  if (overtaken && overrules(intent, actual, entry.op)) note_overruling(write, entry, state);
+  entry.op = std::move(patched->op);
   if (lost_condition) entry.expect = intent.expected_unchanged ? ExpectUnchanged{} : Expect();
   if (tree::is_field(entry.key, tree::Field::kMeta) && state.replay->actual() == nullptr)
     entry.metadata[tree::kFirstMetadata] = "true";
@@ -380,13 +379,6 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
     entry.saw_absent = !state.committed && !follower.incomplete();
   }
   return true;
-}
-
-// Only the first of the repeated patches meets the other writer's version.
-void Rebuilder::Pass::note_overruling(Pending& write, Entry& entry, KeyState& state) {
-  Pending& first = *state.first_repeated;
-  (&first == &write ? entry : first.mutation.entries.front()).base.overrules = true;
-  if (&first != &write) owner_.outbox_.store_again(first, owner_.step_.rows());
 }
 
 // Any other pending write to the key was made later than the refused one, and must stay later. So
@@ -416,6 +408,8 @@ void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
     intent.queued_as = old->first_number();
     Pending& copy = outbox_.add(std::move(again), old->request, true, step_.rows(), intent);
     copy.remake = old->remake;
+    copy.targets = old->targets;
+    copy.made_in = old->made_in;
     copy.call = old->call;
     copy.stale_token = old->stale_token;
     copy.rebuilds = old->rebuilds;
@@ -491,7 +485,11 @@ Outcome withdrawn_outcome(const Pending& write, const Outcome& answer) {
   if (const std::optional<Error>& error = write.withdrawn_for) {
     outcome.code = error->code;
     outcome.text = error->text;
-    if (error->code == Code::kConflict) outcome.conflict = ConflictKind::kDeleteUpdate;
+    if (error->code == Code::kConflict)
+      outcome.conflict =
+          answer.committed ? ConflictKind::kFieldConflict : ConflictKind::kDeleteUpdate;
+    if (error->code == Code::kConflict && answer.key == outcome.key)
+      outcome.committed = answer.committed;
     return outcome;
   }
   if (edit != entries.end() || write.is_patch()) {

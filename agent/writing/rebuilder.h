@@ -8,8 +8,8 @@
 // answer. That is safe because the coordinator does not apply such a write until the agent has
 // confirmed the refusal (coordinator/state/refused_writes.h).
 //
-// A patch that a concurrent write has overtaken has used up its number. It is queued again first,
-// and then rebuilt like any other.
+// The agent applies a patch itself if the value is sealed, signed or in a map. If a concurrent
+// write has overtaken it, it has used up its number. It is queued again first, and then rebuilt.
 
 #include <cstddef>
 #include <map>

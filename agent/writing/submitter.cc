@@ -75,11 +75,7 @@ void Submitter::start() {
 // ---- sending -----------------------------------------------------------------------------------
 
 void Submitter::on_welcome(const Welcome& welcome) {
-  // A round would ignore an offer from the future, and nothing else would correct the clock first.
-  check_clock(welcome.wall_millis);
-  const Hlc next = std::max(step_.hlc().last(), HlcClock().tick(step_.wall_millis()));
-  if (HlcClock::too_far_ahead(next, welcome.wall_millis))
-    shift_clock(welcome.wall_millis - step_.clocks().wall_millis);
+  check_clock(welcome.wall_millis, link_.asked_at());
   // Without a state, no epoch shows a restore. The first state has all writes that were not lost.
   if (!follower_.replica().holds_state()) {
     outbox_.limit_decisions(welcome.head);
@@ -302,6 +298,7 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
                        outcome};
   settled.queued_as = pending.intent.queued_as;
   rebuilder_.repeat_if_overtaken(pending, outcome);
+  report_partial_loss(settled.outcome);
   hand_back_if_needed(pending, settled);
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
@@ -376,7 +373,8 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
     // The write may have been given a new timestamp since.
     if (!HlcClock::too_far_ahead(pending.mutation.hlc, there))
       return step_.count("ignored_old_clocks");
-    shift_clock(clock_is_ahead(there) ? there - step_.clocks().wall_millis : 0);
+    check_clock(there, waiting_since_);
+    correct_timestamps(0, /*were_ahead=*/true);
   } else if (std::exchange(reported_delay_, outcome.reason) != outcome.reason) {
     link_.report_delay(outcome);
   }
@@ -511,29 +509,28 @@ void Submitter::report_lost(const std::function<bool(const Acknowledged&)>& is_l
 
 // ---- the clock ---------------------------------------------------------------------------------
 
-bool Submitter::clock_is_ahead(std::int64_t coordinator_wall_millis) const {
-  return HlcClock::too_far_ahead(HlcClock().tick(step_.clocks().wall_millis),
-                                 coordinator_wall_millis);
+void Submitter::check_clock(std::int64_t there, Instant asked) {
+  const std::int64_t change = step_.note_coordinator_clock(there, asked);
+  // Before the first state, no earlier measurement can have been better.
+  if (change != 0 && !follower_.replica().holds_state())
+    correct_timestamps(change, /*were_ahead=*/false);
+  if (HlcClock::too_far_ahead(step_.hlc().last(), there))
+    correct_timestamps(0, /*were_ahead=*/true);
 }
 
-void Submitter::check_clock(std::int64_t coordinator_wall_millis) {
-  // Timestamps issued while the clock was wrong may also be ahead.
-  const bool wrong = step_.clock_shift() != 0 ||
-                     HlcClock::too_far_ahead(step_.hlc().last(), coordinator_wall_millis);
-  if (wrong && !clock_is_ahead(coordinator_wall_millis)) shift_clock(0);
-  step_.note_coordinator_clock(coordinator_wall_millis);
-}
-
-void Submitter::shift_clock(std::int64_t millis) {
+void Submitter::correct_timestamps(std::int64_t millis, bool were_ahead) {
   step_.count("clock_shifts");
-  step_.shift_clock(millis);
+  step_.hlc() = HlcClock();
   outbox_.for_each([&](Pending& pending) {
+    Hlc& hlc = pending.mutation.hlc;
     if (pending.answered) return;
-    pending.mutation.hlc = step_.timestamp();
+    hlc = shifted(hlc, millis);
+    if (were_ahead && hlc > HlcClock().tick(step_.wall_millis())) hlc = step_.timestamp();
+    (void)step_.hlc().observe(hlc, step_.wall_millis());
     outbox_.store_again(pending, step_.rows());
   });
   step_.require_sync();
-  step_.notify(&Component::on_clock_reset);
+  step_.notify(&Component::on_clock_reset, millis);
 }
 
 }  // namespace waggle::agent_core

@@ -41,8 +41,8 @@ class Submitter final : public Component {
   void handle(const SubmitResult& result);
   void handle(const UploadFailedCommand& failure);
   void note_direct_commit(const Cursor& at) { remember({{}, {}, at}); }
-  // Stops correcting the clock once it agrees with the coordinator's again.
-  void check_clock(std::int64_t coordinator_wall_millis);
+  // The coordinator's clock showed `there` after `asked`.
+  void check_clock(std::int64_t there, Instant asked);
   [[nodiscard]] Rebuilder& rebuilder() { return rebuilder_; }
 
   void start() override;
@@ -84,8 +84,9 @@ class Submitter final : public Component {
   void remember(const Acknowledged& write);
   void report_lost(const std::function<bool(const Acknowledged&)>& is_lost);
   void drop_reflected_writes();
-  [[nodiscard]] bool clock_is_ahead(std::int64_t coordinator_wall_millis) const;
-  void shift_clock(std::int64_t millis);
+  // Moves the queued writes by `millis`. With `were_ahead`, those in the future get the present
+  // time.
+  void correct_timestamps(std::int64_t millis, bool were_ahead);
 
   Step& step_;
   SessionLink& link_;

@@ -4,8 +4,9 @@
 #include <memory>
 #include <utility>
 
-#include "agent/writing/patch_targets.h"
+#include "base/limits.h"
 #include "protocol/detached.h"
+#include "resolver/patch_targets.h"
 #include "resolver/update.h"
 
 namespace waggle::agent_core {
@@ -16,7 +17,7 @@ bool expects_unchanged(const Entry& entry) {
 }
 
 // Describes the write so that it can be rebuilt. A function of the application is not called again.
-WriteOptions options_for(const UpdateCommand& command, const std::vector<Entry>& entries,
+WriteOptions options_for(const UpdateCommand& command, std::vector<Entry>& entries,
                          const Record* current) {
   WriteOptions options{.derived = !command.shows_value, .fetched = command.fetched};
   const auto put_in = [](const Entry& entry) { return std::get_if<PutOp>(&op_at_path(entry.op)); };
@@ -24,15 +25,25 @@ WriteOptions options_for(const UpdateCommand& command, const std::vector<Entry>&
   if (std::ranges::none_of(entries, put_in)) return options;
   options.kind = MutationKind::kComputed;
   if (entries.size() != 1 || (command.patch.empty() && !command.retry)) return options;
-  const Entry& entry = entries.front();
+  Entry& entry = entries.front();
+  options.targets = std::exchange(entry.base.targets, {});
   options.remake = std::make_shared<Remake::element_type>(command.make);
   if (put_in(entry)->content != ContentType::kSealed) options.intent.patch = command.patch;
   options.intent.follows_view =
       command.retry || std::holds_alternative<std::monostate>(entry.expect);
   options.intent.expected_unchanged = expects_unchanged(entry);
-  if (const Value* document = value_at(current, field_path(entry.op), ValueType::kRegister))
-    options.intent.replaced = hash_of_targets(options.intent.patch, document);
+  if (const Register* document = document_at(current, field_path(entry.op)))
+    options.intent.replaced = PatchTargets(PatchOp{options.intent.patch}, document).digest();
   return options;
+}
+
+// The coordinator cannot read a sealed value or sign one.
+bool is_sent_as_patch(const UpdateCommand& command, const Entry& entry, bool signs) {
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  return !command.patch.empty() && command.patch.size() <= limits::kValueBytes && !signs &&
+         put != nullptr && put->content == ContentType::kJson &&
+         !entry.key.value().starts_with('~') &&
+         (command.retry || std::holds_alternative<std::monostate>(entry.expect));
 }
 
 }  // namespace
@@ -53,8 +64,18 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
     return failed(Code::kRejected, kOnlyWholeWrites);
   Result<std::vector<Entry>> entries = command.make(current.get());
   if (!entries) return std::unexpected(std::move(entries.error()));
+  const bool as_patch =
+      !entries->empty() && is_sent_as_patch(command, entries->front(), writes.must_sign());
+  if (as_patch) {
+    Entry& entry = entries->front();
+    entry.op = PatchOp{command.patch};
+    entry.expect = {};
+    entry.base.of_document =
+        !view.outbox().has_removal(key) &&
+        register_in(remote ? current.get() : follower.replica().find(key).get()) != nullptr;
+  }
   WriteOptions options = options_for(command, *entries, current.get());
-  const bool speculative = !std::ranges::all_of(before, &Pending::in_view);
+  const bool speculative = !as_patch && !std::ranges::all_of(before, &Pending::in_view);
   for (Entry& entry : *entries) {
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
                          !is_one_of<ExpectVersion, ExpectMine>(entry.expect);

@@ -11,9 +11,12 @@
 #include "protocol/shape.h"
 #include "resolver/apply.h"
 #include "resolver/own_view.h"
+#include "resolver/patch_targets.h"
 
 namespace waggle::agent_core {
 namespace {
+
+constexpr const char* kOptionalRow = "optional";
 
 bool needs_current_value(const Entry& entry) {
   return is_edit(entry.op) || std::holds_alternative<ExpectUnchanged>(entry.expect);
@@ -40,7 +43,22 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
 
 }  // namespace
 
+void WriteClient::on_welcome(const Welcome& welcome) {
+  first_.on_welcome(welcome);
+  if (!step_.options().sign || signing_is_optional_ != welcome.has_signed_keys) return;
+  signing_is_optional_ = !welcome.has_signed_keys;
+  if (signing_is_optional_)
+    step_.tables().put(AuxTable::kSignatures, kOptionalRow, "1");
+  else
+    step_.tables().erase(AuxTable::kSignatures, kOptionalRow);
+}
+
 void WriteClient::start() {
+  step_.tables().restore_bytes(AuxTable::kSignatures,
+                               [this](const std::string& row, const std::string& value) {
+                                 signing_is_optional_ = row == kOptionalRow && value == "1";
+                                 return signing_is_optional_;
+                               });
   first_.start();
   outbox_.for_each([this](const Pending& pending) {
     if (!pending.has_context) first_.note_stored_write(pending.mutation.hlc);
@@ -77,7 +95,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
                               outbox_.size(), outbox_.bytes()));
   for (const Entry& entry : command.entries)
     if (std::holds_alternative<ExpectUnchanged>(entry.expect) && !options.derived &&
-        !command.as_of && received_.is_ambiguous(entry))
+        !command.as_of && !entry.base.given && received_.is_ambiguous(entry))
       return failed(Code::kConflict,
                     fmt::format(R"('{}' has changed since it was read, and that event may have )"
                                 R"(crossed this write; read it again, or use "if_version")",
@@ -94,6 +112,11 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   Mutation mutation;
   mutation.fence = *fence;
   mutation.entries = command.entries;
+  for (Entry& entry : mutation.entries)
+    if (replaces_part(entry.op) && !options.derived && !entry.base.given &&
+        register_in(follower_.replica().find(entry.key).get()) != nullptr)
+      entry.base.targets =
+          PatchTargets(entry.op, register_in(view_.find(entry.key).get())).hashes();
   const bool has_state = follower_.replica().holds_state();
   Status valid = command.as_of ? apply_as_of(*command.as_of, mutation)
                  : has_state   ? set_context(mutation, options, start)
@@ -120,6 +143,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
       outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
   submitter_.rebuilder().note_added(pending);
   pending.remake = options.remake;
+  pending.targets = options.targets;
   pending.call = call;
   pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;
@@ -143,7 +167,8 @@ void WriteClient::note_write(const Pending& write, const RecordPtr& fetched) {
     if (!overwrites(entry.op) || !write.derived) received_.note_write(write.mutation, entry);
     if (overwrites(entry.op) && !write.derived) continue;
     const RecordPtr base = fetched ? fetched : follower_.replica().find(entry.key);
-    if (overwrites(entry.op) || register_in(base.get()) != nullptr)
+    if (overwrites(entry.op) || std::holds_alternative<PatchOp>(entry.op) ||
+        register_in(base.get()) != nullptr)
       received_.note_derived(write.mutation, entry, base.get());
   }
 }
@@ -192,14 +217,16 @@ Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, Fen
 
 Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOptions& options) const {
   const std::string& key = entry.key.value();
-  if (basis.undone && needs_current_value(entry))
+  if (basis.undone && needs_current_value(entry) && !entry.base.given)
     return failed(
         Code::kConflict,
         fmt::format("the value of '{}' that this write refers to is no longer known, because "
                     "of a restore, a rejoin or reads of many fields; read it and write again",
                     key));
   entry.seen = basis.seen.revision;
-  entry.base = {.own_put = basis.own_put, .online = basis.behind && is_remote(entry.key)};
+  entry.base.own_put = basis.own_put;
+  entry.base.online = basis.behind && is_remote(entry.key);
+  if (entry.base.given) return {};
   entry.saw_absent =
       basis.absent || (creates_blindly(entry) && !(entry.base.online && depends_on_version(entry)));
   if (is_remote(entry.key) && !basis.behind) {
@@ -212,9 +239,9 @@ Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOption
     if (is_edit(entry.op)) entry.seen = kSeenEverything;
     return {};
   }
-  entry.base.of_document = !std::holds_alternative<PutOp>(entry.op) &&
-                           !outbox_.has_removal(entry.key) &&
-                           adds_to_document(entry.op, follower_.replica().find(entry.key).get());
+  entry.base.of_document |= !std::holds_alternative<PutOp>(entry.op) &&
+                            !outbox_.has_removal(entry.key) &&
+                            adds_to_document(entry.op, follower_.replica().find(entry.key).get());
   const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
   if (edit == nullptr || is_empty_edit(*edit) || options.derived ||
       is_one_of<ExpectVersion, ExpectMine>(entry.expect))
@@ -273,10 +300,15 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options,
   bool behind = false;
   bool edits_in_this_history = false;
   for (Entry& entry : mutation.entries) {
-    Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
-                  : start != nullptr ? captured_basis(*start, mutation.entries, entry)
-                  : options.derived  ? received_.view_basis(entry.key)
-                                     : received_.received_basis(entry);
+    Basis basis =
+        entry.base.given
+            ? Basis{{context.epoch, std::min(*entry.base.given, replica.cursor().revision)},
+                    false,
+                    true}
+        : options.basis && &entry == &mutation.entries.front() ? *options.basis
+        : start != nullptr ? captured_basis(*start, mutation.entries, entry)
+        : options.derived  ? received_.view_basis(entry.key)
+                           : received_.received_basis(entry);
     if (options.seen_at_most && *options.seen_at_most < basis.seen.revision) {
       basis.seen.revision = *options.seen_at_most;
       basis.behind = true;

@@ -27,15 +27,18 @@ struct WriteOptions {
   MutationKind kind = MutationKind::kPlain;
   Intent intent = {};
   Remake remake = {};
+  std::vector<std::uint64_t> targets = {};  // see Pending
 };
 
 class WriteClient final : public Component {
  public:
-  WriteClient(Step& step, const SessionLink& link, Follower& follower, ReceivedVersions& received,
-              ClaimClient& claims, Outbox& outbox, Submitter& submitter, StandingOffers& offers)
+  WriteClient(Step& step, const SessionLink& link, Follower& follower, const View& view,
+              ReceivedVersions& received, ClaimClient& claims, Outbox& outbox, Submitter& submitter,
+              StandingOffers& offers)
       : step_(step),
         link_(link),
         follower_(follower),
+        view_(view),
         received_(received),
         claims_(claims),
         outbox_(outbox),
@@ -58,11 +61,14 @@ class WriteClient final : public Component {
     return step_.options().remote_application && !follower_.covers(key);
   }
 
+  // True if the coordinator may refuse a value that this agent could sign and has not.
+  [[nodiscard]] bool must_sign() const { return step_.options().sign && !signing_is_optional_; }
+
   // Lets the writes go whose earlier claim requests have been answered. False if there were none.
   bool release_writes();
 
   void start() override;
-  void on_welcome(const Welcome& welcome) override { first_.on_welcome(welcome); }
+  void on_welcome(const Welcome& welcome) override;
   void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
   void on_state_loaded() override;
 
@@ -86,6 +92,7 @@ class WriteClient final : public Component {
   Step& step_;
   const SessionLink& link_;
   Follower& follower_;
+  const View& view_;
   ReceivedVersions& received_;
   ClaimClient& claims_;
   Outbox& outbox_;
@@ -93,6 +100,7 @@ class WriteClient final : public Component {
   StandingOffers& offers_;
   FirstContext first_;
   bool any_awaits_claim_ = false;
+  bool signing_is_optional_ = false;
 };
 
 }  // namespace waggle::agent_core

@@ -59,12 +59,8 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
   return parts_->post_write(
       UpdateCommand{{},
                     Key(key),
-                    [key = Key(key), form = *form, expect, text = std::string(patch)](
-                        const Record* standing) -> Result<std::vector<Entry>> {
-                      Result<Op> op = patch_op(standing, {}, form, text);
-                      if (!op) return std::unexpected(std::move(op.error()));
-                      return std::vector{Entry{key, expect, *std::move(op), {}}};
-                    },
+                    [entry = Entry{Key(key), expect, {}, {}}, text = std::string(patch)](
+                        const Record* standing) { return patch_entries(entry, standing, text); },
                     {},
                     rule == PatchRule::kUnchanged,
                     /*shows_value=*/false,

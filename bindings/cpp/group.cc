@@ -273,6 +273,10 @@ WriteGroup& WriteGroup::if_version(std::uint64_t version) {
     entry->expect = ExpectVersion{Revision(version)};
   return *this;
 }
+WriteGroup& WriteGroup::base(std::uint64_t version) {
+  if (Entry* entry = entry_before(*parts_, "base()")) entry->base.given = Revision(version);
+  return *this;
+}
 WriteGroup& WriteGroup::if_unchanged() {
   if (Entry* entry = entry_before(*parts_, "if_unchanged()")) entry->expect = ExpectUnchanged{};
   return *this;

@@ -28,11 +28,11 @@ bool depends_on_current_value(const Op& op) {
   if (const auto* field = std::get_if<FieldOp>(&op)) return depends_on_current_value(field->op->op);
   if (const auto* incr = std::get_if<IncrOp>(&op))
     return incr->type == ValueType::kBoundedCounter && incr->amount < 0;
-  return is_edit(op) || is_one_of<SetRemoveOp, ResetOp, EscrowOp>(op);
+  return is_edit(op) || is_one_of<SetRemoveOp, ResetOp, EscrowOp, PatchOp>(op);
 }
 
 bool depends_on_current_value(const Entry& entry) {
-  return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
+  return std::holds_alternative<ExpectUnchanged>(entry.expect) || !entry.base.targets.empty() ||
          depends_on_current_value(entry.op);
 }
 

@@ -73,6 +73,7 @@ struct Session {
   std::uint64_t heartbeat_number = 0;
   std::shared_ptr<StandingWaits> waits;  // null until it has waited for a task
   Cursor cursor;
+  std::uint64_t clock_offset_millis = 0;  // see AgentHeartbeat
   std::uint64_t lag = 0;        // revisions behind the head when its last heartbeat arrived
   BroadcastNo broadcast;        // the newest that it received
   BroadcastNo acked_broadcast;  // sent when its last beat was answered

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "protocol/store_reads.h"
 #include "resolver/apply.h"
+#include "resolver/patch_targets.h"
 
 namespace waggle::coord {
 namespace {
@@ -48,12 +49,14 @@ bool AncestorLoader::lacks_ancestor(const Entry& entry, const Author& author) co
                       std::holds_alternative<std::monostate>(entry.expect) &&
                       ledger_.history_depth(entry.key) > 0 &&
                       needs_base(step_.policy(entry.key.value()));
-  const bool replaces_member =
-      !field_path(entry.op).empty() && is_one_of<PutOp, DeleteOp>(op_at_path(entry.op));
+  const bool replaces_member = replaces_part(entry.op) && entry.base.targets.empty();
   if (!merges && !replaces_member) return false;
   const RecordPtr current = ledger_.find(entry.key);
+  const History& history = ledger_.history();
   return register_in(current.get()) != nullptr && current->version > author.seen &&
-         !author.own(current->writer) && !ledger_.history().known_to(entry.key, author);
+         !author.own(current->writer) &&
+         !(entry.base.given ? history.at(entry.key, author.seen)
+                            : history.known_to(entry.key, author));
 }
 
 void AncestorLoader::request(const Key& key, const Author& author) {
@@ -92,6 +95,10 @@ RecordPtr AncestorLoader::find(const Entry& entry, const RecordPtr& current,
   if (is_crdt) return loaded();
   if (current->version <= author.seen || author.own(current->writer))
     return ledger_.history().known_to(entry.key, author);
+  if (entry.base.given) {
+    const RecordPtr kept = ledger_.history().at(entry.key, author.seen);
+    return kept ? kept : loaded();
+  }
   using enum Base::Offered;
   return ledger_.history().ancestor(
       entry.key, current, {author, entry.base.after_offer != Hlc{} ? kIfNewer : kNo}, loaded);

@@ -17,6 +17,7 @@
 #include "protocol/keyspace.h"
 #include "protocol/revision_bump.h"
 #include "protocol/shape.h"
+#include "protocol/time_to_live.h"
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"
 #include "resolver/receipt.h"
@@ -39,11 +40,15 @@ std::size_t merge_work(const Record* ancestor, const Record* current, const Auth
 
 // False if the mutation's context says all that the writer knew of this key.
 bool has_own_base(const Entry& entry) {
-  return entry.seen || entry.base.after_offer != Hlc{};
+  return entry.seen || entry.base.given || entry.base.after_offer != Hlc{};
 }
 
-constexpr const char* kPatchRule = "patch";
 constexpr const char* kFieldRule = "field(lww)";
+
+bool changes_part(const Mutation& mutation, const Entry& entry) {
+  return mutation.kind == MutationKind::kComputed ||
+         !is_one_of<PutOp, DeleteOp, ReplaceOp>(entry.op);
+}
 
 // Records when another writer last changed the key, and which one has lost a part of the value.
 void note_other_writers(const Record* before, const Verdict& verdict, const Author& author,
@@ -58,10 +63,10 @@ void note_other_writers(const Record* before, const Verdict& verdict, const Auth
 
   if (const std::optional<Dot>& lost = verdict.overruled;
       lost && lost->writer.agent != author.agent) {
-    record.choice = std::make_shared<const Choice>(Choice{
-        register_in(&record) != nullptr ? kPatchRule : kFieldRule, lost->revision, lost->writer});
+    record.choice =
+        std::make_shared<const Choice>(Choice{kFieldRule, lost->revision, lost->writer});
   } else if (continues && before->choice && before->version > author.seen &&
-             (before->choice->rule == kPatchRule || before->choice->rule == kFieldRule)) {
+             before->choice->rule == kFieldRule) {
     // Of several queued writes to a key, readers may get only the last.
     record.choice = before->choice;
   }
@@ -92,7 +97,6 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
   std::vector<ResolvedEntry> resolved;
   resolved.reserve(mutation.entries.size());
   std::uint32_t index = 0;
-  Key overtaken;
   std::vector<const Entry*> unchanged;
   for (const Entry& entry : mutation.entries) {
     ResolvedEntry item = has_own_base(entry)
@@ -103,7 +107,6 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
     if (verdict.kind == Verdict::Kind::kPark) return park(mutation, item, author);
     if (verdict.kind == Verdict::Kind::kReject || verdict.kind == Verdict::Kind::kConflict)
       return refuse(item, author);
-    if (item.overtaken) overtaken = entry.key;
     if (verdict.kind == Verdict::Kind::kNothing && item.current) unchanged.push_back(&entry);
     if (verdict.kind != Verdict::Kind::kApply) continue;
     if (verdict.value) item.content = content_hash(*verdict.value);
@@ -116,14 +119,6 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
   if (outcome.code != Code::kCommitted || jobs_.must_wait()) return outcome;
   for (const Entry* entry : unchanged)
     keep_stamp(mutation, *entry, author_of(mutation, *entry, author));
-  if (!overtaken.empty() && outcome.conflict == ConflictKind::kNone) {
-    outcome.conflict = ConflictKind::kConcurrentUpdate;
-    outcome.key = overtaken;
-    outcome.text = fmt::format(
-        "the write to '{}' had no effect, because the key has changes that the writer had not "
-        "seen; read it and write again",
-        overtaken.value());
-  }
   return outcome;
 }
 
@@ -149,26 +144,42 @@ std::optional<Outcome> KeyWriter::load_ancestors(const Session& session, const M
 }
 
 Outcome KeyWriter::park(const Mutation& mutation, const ResolvedEntry& item, const Author& author) {
-  if (auto refusal = check_parkable(mutation)) return *std::move(refusal);
+  const Entry entry = item.verdict.weighed ? as_parked_put(item, author) : *item.entry;
+  if (auto refusal =
+          check_parkable(mutation.fence,
+                         item.verdict.weighed ? std::span(&entry, 1) : std::span(mutation.entries)))
+    return *std::move(refusal);
   // A parked write would be settled later, when its dependencies may no longer hold.
   if (has_dependencies(mutation.entries)) return hand_back(item);
   if (auto later = ledger_.check_room(static_cast<std::int64_t>(wire_size(mutation))))
     return *std::move(later);
-  const Entry& entry = *item.entry;
   if (objects_.resolves(entry.key))
-    return objects_.park_write(mutation, entry, author, item.verdict, item.ancestor.get());
+    return objects_.park_write(mutation, *item.entry, author, item.verdict, item.ancestor.get());
   return conflicts_.park_write(entry, author, item.verdict.conflict, *item.current,
                                item.ancestor.get());
 }
 
-std::optional<Outcome> KeyWriter::check_parkable(const Mutation& mutation) const {
-  for (const Entry& entry : mutation.entries) {
+// The put replaces its author's earlier side, so it must include that side's changes.
+Entry KeyWriter::as_parked_put(const ResolvedEntry& item, const Author& author) const {
+  Register value = *item.verdict.weighed;
+  if (const ParkedConflict* parked = conflicts_.inbox().of_key(item.entry->key))
+    for (const ConflictSide& side : parked->sides)
+      if (side.value && author.own({side.agent, side.incarnation, side.seq}))
+        if (auto both = apply_locally(item.entry->op, *side.value, author, 0);
+            both != Value(*side.value))
+          value = std::get<Register>(*std::move(both));
+  return {item.entry->key, {}, PutOp{value.content, std::move(value.bytes)}, item.entry->metadata};
+}
+
+std::optional<Outcome> KeyWriter::check_parkable(FenceToken fence,
+                                                 std::span<const Entry> entries) const {
+  for (const Entry& entry : entries) {
     const auto* put = std::get_if<PutOp>(&entry.op);
     if (put == nullptr || !step_.policy(entry.key.value()).validates()) continue;
     const Register value{put->content, put->bytes};
     Candidate change = Candidate::of(entry);
     change.value = &value;
-    if (auto refusal = gate_.check({Origin::kSubmit, mutation.fence}, change))
+    if (auto refusal = gate_.check({Origin::kSubmit, fence}, change))
       return refused_outcome(ledger_, *std::move(refusal));
   }
   return std::nullopt;
@@ -176,6 +187,10 @@ std::optional<Outcome> KeyWriter::check_parkable(const Mutation& mutation) const
 
 Author KeyWriter::author_of(const Mutation& mutation, const Entry& entry, Author author) const {
   author.seen = ledger_.local_revision({mutation.context.epoch, revision_seen(mutation, entry)});
+  if (entry.base.given) {
+    if (!is_edit(entry.op)) author.own_through.clear();
+    return author;
+  }
   // The writer may not have heard yet that its offer was taken.
   if (const RecordPtr current = entry.base.after_offer != Hlc{} ? ledger_.find(entry.key) : nullptr;
       current && ledger_.history().follows_own_offer(entry.key, *current, author.agent))
@@ -217,26 +232,44 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   item.verdict = objects_.resolves(entry.key)
                      ? objects_.judge(mutation, standing, author, item.ancestor)
                      : decide(entry, standing, author, step_.options().policies);
-  if (item.verdict.kind == Verdict::Kind::kNothing && affects_ttl(item)) {
+  if (item.verdict.kind == Verdict::Kind::kNothing && affects_ttl(mutation, item)) {
     item.verdict = Verdict::applies(item.current->value);
     item.renewal = true;
   }
   if (item.verdict.kind == Verdict::Kind::kNothing && item.current &&
-      item.current->version > author.seen && !register_in(entry.op) &&
-      !objects_.resolves(entry.key)) {
+      item.current->version > author.seen && !register_in(entry.op) && !is_edit(entry.op) &&
+      !std::holds_alternative<PatchOp>(entry.op) && !objects_.resolves(entry.key)) {
     Author informed = author;
     informed.seen = ledger_.head();
-    item.overtaken =
-        decide(entry, standing, informed, step_.options().policies).kind == Verdict::Kind::kApply;
+    if (decide(entry, standing, informed, step_.options().policies).kind == Verdict::Kind::kApply)
+      item.verdict = Verdict::conflicts(
+          ConflictKind::kConcurrentUpdate,
+          fmt::format("the write to '{}' had no effect, because the key has changes that the "
+                      "writer had not seen; read it and write again",
+                      entry.key.value()));
   }
+  // A group commits whole or not at all.
+  if (item.verdict.kind == Verdict::Kind::kApply && item.verdict.conflict != ConflictKind::kNone &&
+      !standing.alone && !objects_.resolves(entry.key))
+    item.verdict = Verdict::conflicts(
+        item.verdict.conflict,
+        fmt::format("the write to '{}' would lose in part to a concurrent change by {}; read it "
+                    "and write again",
+                    entry.key.value(), concurrent_change(*item.current, author)));
+  if (item.verdict.value && item.current && item.current->live() && changes_part(mutation, entry))
+    keep_expiry(item);
   return item;
 }
 
 Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) const {
   const Context& context = mutation.context;
-  // Only `as_of` names such a revision in the current epoch.
+  if (entry.base.given > ledger_.head())
+    return fmt::format(
+        "the base {} of '{}' is later than the swarm's revision {}; read it and write again",
+        entry.base.given->value(), entry.key.value(), ledger_.head().value());
+  // Only `as_of` and `base` name such a revision in the current epoch.
   if (const Revision seen = revision_seen(mutation, entry);
-      is_edit(entry.op) && context.epoch == step_.epoch(ledger_.id()) &&
+      (is_edit(entry.op) || entry.base.given) && context.epoch == step_.epoch(ledger_.id()) &&
       was_skipped(step_.store(), ledger_.state().row(), seen))
     return lost_revision_text(seen);
   Revision needed;
@@ -250,11 +283,25 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
       entry.key.value());
 }
 
-bool KeyWriter::affects_ttl(const ResolvedEntry& item) const {
+bool KeyWriter::affects_ttl(const Mutation& mutation, const ResolvedEntry& item) const {
   if (!item.current || !item.current->live() || !grows(item.entry->op)) return false;
   const Policy& policy = step_.policy(item.entry->key.value());
   return effective_ttl(policy, item.entry->metadata) ||
-         effective_ttl(policy, item.current->metadata);
+         (!changes_part(mutation, *item.entry) && effective_ttl(policy, item.current->metadata));
+}
+
+void KeyWriter::keep_expiry(ResolvedEntry& item) const {
+  const std::optional<std::int64_t> ttl = ttl_millis_of(item.current->metadata);
+  if (!ttl || ttl_millis_of(item.entry->metadata)) return;
+  if (item.entry->signature && step_.policy(item.entry->key.value()).signed_writes) {
+    item.verdict = Verdict::rejects(
+        Reason::kInvalid, fmt::format("'{}' expires, and a signature covers the time to live; "
+                                      "give `ttl` again",
+                                      item.entry->key.value()));
+    return;
+  }
+  const std::int64_t elapsed = step_.wall_millis() - item.current->commit_wall_millis;
+  item.kept_ttl_millis = std::clamp<std::int64_t>(*ttl - elapsed, 1, *ttl);
 }
 
 void KeyWriter::keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author) {
@@ -379,7 +426,10 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   else if (!record->live() && item.current && item.current->live() && !is_purge(item.entry->op))
     record->merge_state = after_deletion(item.current->merge_state, *item.current->value);
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
-  if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);
+  if (item.kept_ttl_millis > 0)
+    record->metadata[kTtlMetadata] = fmt::to_string(item.kept_ttl_millis);
+  else if (!item.verdict.merged)
+    record->signature = signature_of(*item.entry, *record);
   // If this put's context stops at an earlier patch, the next one's may leave out this put too.
   const bool unlisted =
       std::holds_alternative<std::monostate>(item.entry->expect) && item.ancestor &&
@@ -413,10 +463,12 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   if (!item.current) record->others_until = ledger_.state().floor();
   // The writer's own stub of a large value lacks the id that the coordinator gave it.
   record->as_put = std::holds_alternative<PutOp>(item.entry->op) && !item.verdict.merged &&
-                   !puts_stub(*item.entry) && register_in(record.get()) != nullptr &&
+                   item.kept_ttl_millis == 0 && !puts_stub(*item.entry) &&
+                   register_in(record.get()) != nullptr &&
                    keyspace_of(item.entry->key.value()) == nullptr;
   if (item.verdict.rule.empty()) return record;
-  if (item.current && !author.wrote(item.current->writer))
+  if (item.current && !author.wrote(item.current->writer) &&
+      !(item.verdict.weighed && item.verdict.conflict != ConflictKind::kNone))
     record->choice = choice_over(item.current.get(), item.verdict.rule);
   Receipt receipt = build_receipt(item, author);
   receipt.version = record->version;
@@ -426,7 +478,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
 }
 
 Receipt KeyWriter::build_receipt(const ResolvedEntry& item, const Author& author) const {
-  const std::optional<Register> written = register_in(item.entry->op);
+  const std::optional<Register> written =
+      item.verdict.weighed ? item.verdict.weighed : register_in(item.entry->op);
   Receipt receipt;
   receipt.key = item.entry->key;
   receipt.rule = item.verdict.rule;

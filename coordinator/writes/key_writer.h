@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -49,8 +50,8 @@ class KeyWriter {
     RecordPtr ancestor;
     Verdict verdict;
     Hash128 content;
-    bool renewal = false;    // the value is unchanged
-    bool overtaken = false;  // it has no effect only because of changes that its author missed
+    bool renewal = false;              // the value is unchanged
+    std::int64_t kept_ttl_millis = 0;  // what is left of the key's time to live, if it keeps that
     std::shared_ptr<const PreparedDelta> delta = {};
   };
 
@@ -60,7 +61,10 @@ class KeyWriter {
   [[nodiscard]] Outcome park(const Mutation& mutation, const ResolvedEntry& item,
                              const Author& author);
   // A value that could never commit is handed back instead of parked.
-  [[nodiscard]] std::optional<Outcome> check_parkable(const Mutation& mutation) const;
+  [[nodiscard]] std::optional<Outcome> check_parkable(FenceToken fence,
+                                                      std::span<const Entry> entries) const;
+  // For a change of part of a document.
+  [[nodiscard]] Entry as_parked_put(const ResolvedEntry& item, const Author& author) const;
   // The author with what it had seen of this entry's key.
   [[nodiscard]] Author author_of(const Mutation& mutation, const Entry& entry, Author author) const;
   [[nodiscard]] ResolvedEntry resolve(const Mutation& mutation, std::uint32_t index,
@@ -68,7 +72,9 @@ class KeyWriter {
   // A restore reuses revision numbers, so a condition on an undone revision must fail.
   [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
   // True if a write that changes no value must still commit, to restart or replace a time to live.
-  [[nodiscard]] bool affects_ttl(const ResolvedEntry& item) const;
+  [[nodiscard]] bool affects_ttl(const Mutation& mutation, const ResolvedEntry& item) const;
+  // For a change of part of a live key.
+  void keep_expiry(ResolvedEntry& item) const;
   // Stores the timestamp of an entry that changed nothing, if it counts. The key keeps its version.
   void keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,

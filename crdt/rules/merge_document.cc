@@ -109,11 +109,4 @@ std::optional<Verdict> merge_into_document(const Op& op, const Register& held, b
   return Verdict::applies(Register{held.content, std::move(bytes)});
 }
 
-Json member_at(const Register& held, const std::vector<std::string>& path) {
-  const Json document = parse_json_document(held.bytes).value_or(Json());
-  const Json* member = &document;
-  for (const std::string& name : path) member = member_of(member, name);
-  return member != nullptr ? *member : Json();
-}
-
 }  // namespace waggle

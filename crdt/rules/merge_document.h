@@ -5,10 +5,7 @@
 // member of an object. The result is a register again.
 
 #include <optional>
-#include <string>
-#include <vector>
 
-#include "base/json/json_document.h"
 #include "crdt/op.h"
 #include "crdt/rules/verdict.h"
 
@@ -18,8 +15,5 @@ namespace waggle {
 // since others need a history.
 [[nodiscard]] std::optional<Verdict> merge_into_document(const Op& op, const Register& held,
                                                          bool appends);
-
-// Null if there is no such member.
-[[nodiscard]] Json member_at(const Register& held, const std::vector<std::string>& path);
 
 }  // namespace waggle

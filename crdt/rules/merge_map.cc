@@ -24,8 +24,7 @@ const Value* value_of(const Field* field) {
   return field != nullptr ? &field->value->value : nullptr;
 }
 
-// Of a multi-register may be left nothing though an update of it was not seen: one that had to go
-// at limits::kSiblings.
+// A stored multi-register can have an update without a sibling.
 bool is_gone(const Value& left) {
   const auto* multi = std::get_if<MultiRegister>(&left);
   return multi != nullptr && multi->siblings.empty();

@@ -224,12 +224,10 @@ Verdict put_beside(const PutOp& op, MultiRegister multi, const MergeSetting& s) 
   std::erase_if(multi.siblings, [&](const Sibling& one) { return s.author.seen_dot(one.dot); });
   multi.siblings.push_back({s.dot, s.author.hlc, Register{op.content, op.bytes}});
   if (multi.siblings.size() <= limits::kSiblings) return Verdict::applies(std::move(multi));
-  // Sibling explosion: somebody writes without ever reading. What goes is named by a receipt.
-  const auto stamp = [](const Sibling& one) { return std::tie(one.hlc, one.dot.writer.agent); };
-  multi.siblings.erase(
-      std::min_element(multi.siblings.begin(), multi.siblings.end(),
-                       [&](const Sibling& a, const Sibling& b) { return stamp(a) < stamp(b); }));
-  return Verdict::applies(std::move(multi), fmt::format("siblings({})", limits::kSiblings));
+  return Verdict::conflicts(
+      ConflictKind::kConcurrentUpdate,
+      fmt::format("it holds {} concurrent values, which is the limit; read it and write again",
+                  limits::kSiblings));
 }
 
 }  // namespace waggle

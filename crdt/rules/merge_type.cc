@@ -172,6 +172,9 @@ struct Merge {
   Verdict operator()(const ReplaceOp&) const {
     return Verdict::rejects(Reason::kInvalid, "only the coordinator can apply a replacement");
   }
+  Verdict operator()(const PatchOp&) const {
+    return Verdict::rejects(Reason::kInvalid, "a patch applies to a whole key");
+  }
   Verdict operator()(const ClearOp&) const {
     return Verdict::rejects(Reason::kInvalid, "a clear cannot be part of a group");
   }

@@ -29,6 +29,8 @@ struct Verdict {
   MergeStatePtr merge_state;  // with kApply, from the crdt strategy
   // With kApply: a concurrent write that loses a part of the value. Its writer is notified.
   std::optional<Dot> overruled;
+  // For a change of part of a document: the whole value that the policy has weighed.
+  std::optional<Register> weighed;
 
   [[nodiscard]] static Verdict applies(std::optional<Value> value, std::string rule = {}) {
     Verdict verdict;

@@ -88,6 +88,9 @@ class WriteGroup {
   WriteGroup& field(std::string_view name);
   // Of the removal of a field before it: only the field of this type goes.
   WriteGroup& only(ItemType type);
+  // Sets the version of the key that the author of the preceding entry saw; 0 means absent. The
+  // key's policy settles any later change. The default is the version that the agent last received.
+  WriteGroup& base(std::uint64_t version);
   // Of the entry before it: it applies only at this version of the key (compare and set), else the
   // whole group is a conflict "version_mismatch". 0, or if_absent(): only when there is no such
   // key.
@@ -101,8 +104,8 @@ class WriteGroup {
   WriteGroup& depends_on(std::string_view key, std::uint64_t version);
   // Of the entry before it: kept with the value. All together at most 4 KiB of UTF-8.
   WriteGroup& metadata(std::string_view name, std::string_view text);
-  // Deletes the key of the preceding entry after this time. A later write replaces or removes the
-  // time to live.
+  // Deletes the key of the preceding entry after this time. A later put replaces or removes the
+  // time to live, and a change of a part keeps it.
   WriteGroup& ttl(std::chrono::milliseconds time);
   // Keeps the value of the preceding put on the coordinator's disk only. Agents fetch it when they
   // read it, and changes carry its stub.

@@ -62,12 +62,6 @@ std::string disk_identity(const fs::path& directory) {
   return identity;
 }
 
-std::string boot_identity() {
-  std::string boot = "unknown";
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
-  return boot;
-}
-
 // RocksDB writes this file only once.
 std::string files_identity(const fs::path& directory) {
   const struct stat file = file_status(directory / StoreDirectory::kDatabase / "IDENTITY");
@@ -91,6 +85,12 @@ Status write_synced_file(const fs::path& path, const std::string& text) {
 }
 
 }  // namespace
+
+std::string boot_identity() {
+  std::string boot = "unknown";
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
+  return boot;
+}
 
 StoreOrigin read_origin(const std::string& directory) {
   const fs::path root = directory;

@@ -22,6 +22,8 @@ struct StoreOrigin {
   bool never_restored = false;  // `first_epoch` is the one that the store was created with
 };
 
+// Differs after each reboot.
+[[nodiscard]] std::string boot_identity();
 [[nodiscard]] StoreOrigin read_origin(const std::string& directory);
 // Durable on return. Any new epoch must have been committed before.
 [[nodiscard]] Status stamp_origin(const std::string& directory, Epoch first_epoch,

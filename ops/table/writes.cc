@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -63,14 +64,19 @@ Result<Entry> make_entry(const Arguments& arguments, Op op) {
   if (arguments.flag("detach")) metadata[kDetachMetadata] = kDetachWanted;
   Entry entry{Key(arguments.text("key")), *condition,
               within(arguments.texts("field"), std::move(op)), std::move(metadata)};
+  if (arguments.has("base")) {
+    if (arguments.has("as_of") || is_one_of<ExpectVersion, ExpectMine>(entry.expect))
+      return wrong(R"("base" excludes "as_of", "if_version", "if_absent" and "if_mine")");
+    entry.base.given = Revision(arguments.natural("base"));
+  }
   if (Status added = add_dependencies(arguments, entry.dependencies); !added)
     return std::unexpected(added.error());
   return entry;
 }
 
 Status set_ephemeral(Request& request, Entry entry) {
-  for (const char* name : {"beside", "field", "if_version", "if_absent", "if_mine", "if_unchanged",
-                           "depends_on", "token", "detach", "stub"})
+  for (const char* name : {"beside", "field", "base", "if_version", "if_absent", "if_mine",
+                           "if_unchanged", "depends_on", "token", "detach", "stub"})
     if (request.arguments.has(name))
       return wrong(
           fmt::format(R"("{}" cannot be used with "ephemeral": the last write always wins)", name));
@@ -100,20 +106,13 @@ Status set_write(Request& request, Op op) {
 }
 
 // For a write that is derived from the key's current record.
-Status set_update(Request& request, std::function<Result<Op>(const Record*)> derive,
+Status set_update(Request& request,
+                  std::function<Result<std::vector<Entry>>(Entry, const Record*)> derive,
                   UpdateCommand command) {
   auto entry = make_entry(request.arguments, {});
   if (!entry) return std::unexpected(entry.error());
-  auto make = [base = *entry,
-               derive = std::move(derive)](const Record* current) -> Result<std::vector<Entry>> {
-    auto op = derive(current);
-    if (!op) return std::unexpected(op.error());
-    std::vector<Entry> entries = {base};
-    entries.front().op = *std::move(op);
-    return entries;
-  };
   command.key = entry->key;
-  command.make = std::move(make);
+  command.make = std::bind_front(std::move(derive), *entry);
   command.fence = FenceToken(request.arguments.natural("token"));
   request.command = std::move(command);
   return {};
@@ -275,9 +274,12 @@ Status build_insert(Request& request) {
 Status build_append(Request& request) {
   auto edit = requested_insertion(request.arguments);
   if (!edit) return std::unexpected(edit.error());
-  const auto derive = [added = *std::move(edit),
-                       path = request.arguments.texts("field")](const Record* current) {
-    return append_op(current, path, added.edits.front().inserted, added.type);
+  const auto derive = [added = *std::move(edit), path = request.arguments.texts("field")](
+                          Entry entry, const Record* current) {
+    entry.op = append_op(current, path, added.edits.front().inserted, added.type);
+    // An append goes to the end, whatever its author saw.
+    if (std::holds_alternative<std::monostate>(entry.expect)) entry.base.given.reset();
+    return Result<std::vector<Entry>>(std::vector{std::move(entry)});
   };
   UpdateCommand command;
   command.appends = true;
@@ -289,13 +291,16 @@ Status build_patch(Request& request) {
   const std::string patch = arguments.find("patch")->dump();
   const auto form = patch_form_of(patch);
   if (!form) return std::unexpected(form.error());
+  if (arguments.has("base") && arguments.has("field"))
+    return wrong(R"(a patch of a map's field takes no "base"; use "if_version")");
+  if (arguments.has("base")) return set_write(request, PatchOp{patch});
   const auto condition = write_condition(arguments);
   if (!condition) return std::unexpected(condition.error());
   // The patched document replaces the whole value, so by default it must not hide another write.
   const bool by_default = *condition == Expect() && !arguments.has("if_unchanged");
   if (by_default) arguments.set("if_unchanged", true);
-  const auto derive = [form, patch, path = arguments.texts("field")](const Record* current) {
-    return patch_op(current, path, *form, patch);
+  const auto derive = [patch](Entry entry, const Record* current) {
+    return patch_entries(std::move(entry), current, patch);
   };
   UpdateCommand command;
   command.retry = by_default;
@@ -372,14 +377,17 @@ std::vector<Parameter> keyed(std::vector<Parameter> own) {
   own.insert(own.begin(), key_parameter());
   if (std::ranges::find(own, "field", &Parameter::name) == own.end())
     own.push_back(field_parameter());
-  own.insert(own.end(), {token_parameter(),
-                         {"if_version", kNatural, "--if-version VERSION",
-                          "Write only if the key has this version; 0 means absent"},
-                         {"if_mine", kPositive, "",
-                          "Write only if the current value is this agent's write with this seq"},
-                         {"if_unchanged", kFlag, "",
-                          "Write only if nobody else changed the key since the writer saw it"},
-                         dependencies_parameter()});
+  own.insert(own.end(),
+             {token_parameter(),
+              {"base", kNatural, "--base VERSION",
+               "The version that the author saw; the key's policy settles later changes"},
+              {"if_version", kNatural, "--if-version VERSION",
+               "Write only if the key has this version; 0 means absent"},
+              {"if_mine", kPositive, "",
+               "Write only if the current value is this agent's write with this seq"},
+              {"if_unchanged", kFlag, "",
+               "Write only if nobody else changed the key since the writer saw it"},
+              dependencies_parameter()});
   return own;
 }
 
@@ -387,7 +395,7 @@ std::vector<Parameter> keyed(std::vector<Parameter> own) {
 std::vector<Parameter> updating(std::vector<Parameter> own) {
   own = keyed(std::move(own));
   own.push_back({"ttl", ParameterType::kDuration, "--ttl TIME",
-                 "Delete the key after this time, unless it is written again"});
+                 "Delete the key after this time, unless it is put again"});
   own.push_back(metadata_parameter());
   return own;
 }
@@ -484,8 +492,8 @@ std::vector<Operation> write_rows() {
        .example = R"({"key":"plan","patch":{"status":"done"}})",
        .cli_example = R"(plan '{"status":"done","owner":null}')",
        .cli_help =
-           "Reads standard input if PATCH is - or missing. After a concurrent write the patch\n"
-           "is retried until --timeout, unless --if-version is given.",
+           "Reads standard input if PATCH is - or missing. It applies to the latest value.\n"
+           "With --base, the key's policy decides the parts that have changed since.",
        .build = build_patch},
       {.name = "delete",
        .command = "state rm",

@@ -73,6 +73,7 @@ struct Welcome {
   Revision public_through = {};
   // The last revision at which earlier rules gave this reader another view; 0: none.
   Revision other_view_through = {};
+  bool has_signed_keys = false;  // some policy requires signed writes
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {
@@ -132,6 +133,7 @@ struct AgentHeartbeat {
   std::vector<Incarnation> incarnations;  // still in the outbox, and the present one
   Hlc oldest_offer =
       {};  // the agent holds no offer with a lower id, and will make none; 0: unknown
+  std::uint64_t clock_offset_millis = 0;  // how far the agent's clock is off, in either direction
 };
 struct HeartbeatAck {
   static constexpr MessageKind kKind{8, "heartbeat_ack"};

@@ -30,7 +30,7 @@ inline constexpr int kFields<SessionOptions> = 8;
 template <>
 inline constexpr int kFields<Resumption> = 3;
 template <>
-inline constexpr int kFields<Welcome> = 19;
+inline constexpr int kFields<Welcome> = 20;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -44,7 +44,7 @@ inline constexpr int kFields<Bye> = 2;
 template <>
 inline constexpr int kFields<Withdraw> = 2;
 template <>
-inline constexpr int kFields<AgentHeartbeat> = 7;
+inline constexpr int kFields<AgentHeartbeat> = 8;
 template <>
 inline constexpr int kFields<HeartbeatAck> = 7;
 template <>
@@ -190,7 +190,7 @@ inline constexpr int kFields<Dependency> = 2;
 template <>
 inline constexpr int kFields<Entry> = 9;
 template <>
-inline constexpr int kFields<BaseDetails> = 6;
+inline constexpr int kFields<BaseDetails> = 7;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>

@@ -76,6 +76,10 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
       return {"1", "\x01" + word + "\x01\x01\x00\x00\x00\x01k\x00\x00\x00"s};
     case AuxTable::kReceivedVersions:
       return {"k", word + "\x01\x00"s};
+    case AuxTable::kSignatures:
+      return {"optional", "1"};
+    case AuxTable::kClockOffset:
+      return {"offset", "\x02\x00"s + word};
     case AuxTable::kCachedValues:
       return {hash + "secret", "value"};
   }

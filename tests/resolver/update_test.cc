@@ -26,7 +26,7 @@ std::string patched(const Record* standing, std::string_view patch,
                     std::vector<std::string> path = {}) {
   const Result<PatchForm> form = patch_form_of(patch);
   if (!form) return form.error().text;
-  const Result<Op> op = patch_op(standing, path, *form, patch);
+  const Result<Op> op = patch_op(standing, path, patch);
   if (!op) return op.error().text;
   const auto* field = std::get_if<FieldOp>(&*op);
   BOOST_TEST((field != nullptr) == !path.empty());

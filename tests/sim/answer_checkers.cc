@@ -12,6 +12,14 @@ namespace waggle::sim {
 
 // ---- outcomes ----------------------------------------------------------------------------------
 
+namespace {
+
+bool lost_in_part(const Outcome& outcome) {
+  return outcome.code == Code::kConflict && outcome.changed;
+}
+
+}  // namespace
+
 void OutcomeChecker::on_start(const AgentSeen& agent, const AgentState& recovered) {
   (void)recovered;
   applications_[agent.name] = {};
@@ -68,8 +76,9 @@ void OutcomeChecker::settled(const AgentSeen& agent, Application& application,
     truth_.found("outcomes",
                  fmt::format("{} is answered {} under another request", agent.name, deed->id));
   deed->settled = answer.outcome;
+  if (lost_in_part(answer.outcome)) deed->settled->code = Code::kCommitted;
   const bool in_history = truth_.history->committed(deed->id).has_value();
-  const Code code = answer.outcome.code;
+  const Code code = deed->settled->code;
   if (code == Code::kCommitted && answer.outcome.changed) {
     const auto ever = truth_.chronicle.ever_committed.find(deed->id);
     if (ever == truth_.chronicle.ever_committed.end())
@@ -234,7 +243,8 @@ void AnswerChecker::at_end(const std::vector<AgentSeen>& agents) {
 
 void LostChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   if (const auto* settled = get_if<WriteSettled>(&delivery)) {
-    if (settled->outcome.code != Code::kCommitted || !settled->outcome.changed) return;
+    const Outcome& outcome = settled->outcome;
+    if (!lost_in_part(outcome) && (outcome.code != Code::kCommitted || !outcome.changed)) return;
     if (const Deed* deed = truth_.ledger.of({agent.id, settled->incarnation, settled->seq})) {
       acknowledged_[agent.name].insert(deed->id);
       ever_acknowledged_.insert(deed->id);

@@ -476,31 +476,16 @@ BOOST_AUTO_TEST_CASE(metadata_does_not_grow_with_the_number_of_writers) {
 
 // ---- multi-register ----------------------------------------------------------------------------
 
-BOOST_AUTO_TEST_CASE(siblings_beyond_their_limit_go_by_stamp_and_a_rule_names_it) {
+BOOST_AUTO_TEST_CASE(a_sibling_beyond_the_limit_is_refused_and_the_others_stay) {
   constexpr ValueType kType = ValueType::kMultiRegister;
   Place place;
   for (std::uint64_t i = 0; i < limits::kSiblings; ++i)
-    BOOST_TEST(place
-                   .write({"w" + std::to_string(i), 0, 0, i == 3 ? 5 : 100 + i},
-                          put(std::to_string(i), kType))
-                   .rule.empty());
-  const Verdict verdict = place.write({"late", 0, 0, 50}, put("late", kType));
-  BOOST_TEST(applied(verdict));
-  BOOST_TEST(verdict.rule == "siblings(16)");
-  const std::vector<Sibling>& siblings = place.as<MultiRegister>().siblings;
-  BOOST_TEST(siblings.size() == limits::kSiblings);
-  for (const Sibling& one : siblings) BOOST_TEST(one.value.bytes != "3");
-  BOOST_TEST(siblings.back().value.bytes == "late");
-
-  // One with the least stamp of all is the one that goes; of equal stamps the lesser agent's.
-  place.write({"later", 0, 0, 1}, put("later", kType));
-  for (const Sibling& one : place.as<MultiRegister>().siblings)
-    BOOST_TEST(one.value.bytes != "later");
-  place.write({"a", 0, 0, 50}, put("tied", kType));
-  BOOST_TEST(place.as<MultiRegister>().siblings.back().value.bytes == "late");
-
-  place.write(put("settled", kType));
-  BOOST_TEST(place.as<MultiRegister>().siblings.size() == 1U);
+    BOOST_TEST(applied(
+        place.write({"w" + std::to_string(i), 0, 0, 100 + i}, put(std::to_string(i), kType))));
+  const MultiRegister full = place.as<MultiRegister>();
+  BOOST_TEST(
+      (place.write({"late", 0, 0, 500}, put("late", kType)).kind == Verdict::Kind::kConflict));
+  BOOST_TEST((place.as<MultiRegister>() == full));
 }
 
 // ---- maps --------------------------------------------------------------------------------------

@@ -26,7 +26,7 @@ def condition_of(put):
     condition = "unchanged" if put.get("if_unchanged") else put.get("if_version", "always")
     for key, version in put.get("depends_on", {}).items():
         condition = f"{key}={version}"
-    return condition
+    return f"@{put['base']}" if "base" in put else condition
 
 
 def entry_fields(put):

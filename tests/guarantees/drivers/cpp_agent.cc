@@ -101,10 +101,13 @@ Fields write_fields(const waggle::WriteResult& write) {
          R"(,"changed":)" + (write.changed ? "true" : "false");
 }
 
-// The condition is "always", "unchanged", a version, or the dependency KEY=VERSION.
+// The condition is "always", "unchanged", a version, the base @VERSION, or the dependency
+// KEY=VERSION.
 void add_condition(waggle::WriteGroup& group, const std::string& condition) {
   if (condition == "unchanged") {
     group.if_unchanged();
+  } else if (condition.starts_with('@')) {
+    group.base(std::stoull(condition.substr(1)));
   } else if (const std::size_t equals = condition.find('='); equals != std::string::npos) {
     group.depends_on(condition.substr(0, equals), std::stoull(condition.substr(equals + 1)));
   } else if (condition != "always") {

@@ -194,7 +194,10 @@ class Planner:
         kind = kind_of(key)
         match op:
             case "write":
-                return self._draw_write(member, key) | self._draw_condition(member, key)
+                call = self._draw_write(member, key)
+                if call["op"] == "put" and self._chance(0.1):
+                    return call | {"base": VersionAfter(key, self._earlier())}
+                return call | self._draw_condition(member, key)
             case "delete":
                 return {"key": key}
             case "group":
@@ -275,7 +278,8 @@ class Planner:
             case "put" | "max" | "min":
                 call["value"] = self._draw_value(member, key)
             case "patch":
-                call["patch"] = {self._pick(FIELDS): self._draw_field()}
+                call["patch"] = {self._pick(FIELDS): self._draw_field()
+                                 for _ in range(self._pick([1, 1, 2]))}
             case "incr":
                 call["amount"] = self._pick([-4, -1, 1, 2, 7])
             case "add" | "remove":

@@ -57,6 +57,8 @@ class Entry:
     behind: tuple = ()  # of an edit: the entries that were queued before it
     lost_history: bool = False  # of an edit: its value was replaced
     had_document: bool = False  # of a patch: the key existed in its writer's view
+    viewed: dict = None  # of a patch: that document
+    lost_part: bool = False  # it commits without some of its changes
     recalled: bool = False  # its condition refers to what an earlier process had received
     after_offer: bool = False  # of a put or delete: the key was offered, and not read since
     taken: int = 0  # the version that such an offer had become

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from ..keys import kind_of, may_read
 from ..steps import is_conditional, keys_of
 from .swarm import DONE, Swarm
-from .values import EDITS, OVERWRITES, Entry, Refused, Seen, apply, resolve, shown
+from .values import EDITS, OVERWRITES, Entry, Record, Refused, Seen, apply, merge, resolve, shown
 
 
 @dataclass
@@ -57,10 +57,14 @@ def make_entry(swarm, member, call):
             key not in member.received):
         # Positions count in the version that the condition refers to.
         seen = swarm.choose([view, member.recalled[key]])
+    if "base" in call:
+        named = swarm.at(key, call["base"].step)
+        seen = Seen(named if named.live_version else Record())
     entry = Entry(call, swarm.now, seen)
-    entry.taken = member.taken.get(key, 0) if key in member.unread else 0
+    entry.taken = member.taken.get(key, 0) if key in member.unread and "base" not in call else 0
     entry.recalled = member.earlier is not None and key not in member.received
-    entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
+    entry.hidden = is_conditional(call) or (
+        op == "patch" and "if_unchanged" in call and any(one.hidden for one in view.own))
     if op == "patch" and "if_unchanged" in call and any(one.hidden for one in view.own) and (
             seen.base()[0] != view.record.version and swarm.choose([False, True])):
         raise Refused("conflict")  # the agent already knows that the condition fails
@@ -68,7 +72,8 @@ def make_entry(swarm, member, call):
         one.call["op"] != "delete" for one in view.own)
     entry.hidden |= op in ("insert", "erase") and replaced
     entry.behind = tuple(member.queued(key)) if op in EDITS else ()
-    entry.had_document = op == "patch" and view.value(positions=True) is not None
+    entry.viewed = view.value(positions=True) if op == "patch" else None
+    entry.had_document = entry.viewed is not None
     if op in ("remove", "off", "rmfield") and "if_unchanged" not in call:
         # Removing what the received version lacks applies to the view.
         known = (seen.read or seen.record).value
@@ -168,6 +173,8 @@ def settle(swarm, member, write):
     if not refusals:
         alone = len(write.entries) == 1 and "depends_on" not in write.call
         values = [attempt(judge, entry, alone) for entry in write.entries]
+    if len(write.entries) > 1 and any(entry.lost_part for entry in write.entries):
+        refusals.append({"code": "conflict"})
     if refusals and write.entries and write.call["op"] in EDITS:
         attempt(check_edit, write.entries[0], swarm.current(write.call["key"]))
     if refusals and any(one.had_document and swarm.current(one.call["key"]).value is None
@@ -187,11 +194,8 @@ def settle(swarm, member, write):
     for entry, value in zip(write.entries, values):
         key = entry.call["key"]
         current, stamp = swarm.current(key), entry.stamp
-        if entry.call["op"] == "patch" and entry.stamp[0] < swarm.now[0] and (
-                entry.seen.base()[0] != current.version):
-            stamp = swarm.now  # it was applied again, and the writes behind it stay later
-            for position, later in enumerate(member.queued(key)[1:]):
-                later.stamp = (*swarm.now, position)
+        patches_unseen = is_plain_patch(entry.call) and current.value is not None and (
+            entry.seen.base()[0] != current.version)
         # The manual leaves open whether a write that changes nothing makes a new version.
         if shown(key, value) == shown(key, current.value) and (
                 value is None or swarm.choose([False, True])):
@@ -200,11 +204,43 @@ def settle(swarm, member, write):
                 version = key, current.version
                 swarm.repeated[version] = max(stamp, swarm.repeated.get(version, ()))
             continue
-        merged = entry.call["op"] == "put" and value != entry.call["value"]
+        merged = patches_unseen or (entry.call["op"] == "put" and value != entry.call["value"])
         entry.state, entry.replaced = "merged" if merged else "committed", current
         stamp = max(stamp, current.stamp) if merged else stamp
         entry.record = swarm.commit(key, replace(current, value=value, stamp=stamp), member.name)
+    if any(entry.lost_part for entry in write.entries):
+        return {"code": "conflict", "conflict": "field_conflict"}
     return {**DONE, "changed": any(entry.record for entry in write.entries)}
+
+
+def is_plain_patch(call):
+    return call["op"] == "patch" and not call.keys() & {"if_unchanged", "if_version"}
+
+
+def resolve_put(entry, strategies, current, value, ancestor, alone):
+    result = resolve(strategies, current, value, ancestor, entry.stamp, alone)
+    entry.lost_part = strategies[0] == "merge" and None not in (ancestor, current.value, value) and (
+        result != merge(ancestor, current.value, value)[1])
+    return result
+
+
+def resolve_patch(entry, strategies, current, value, alone):
+    """Fields that nobody else has changed apply, and the policy decides the others."""
+    viewed = entry.viewed or {}
+    contested = [name for name in entry.call["patch"]
+                 if current.value.get(name) not in (viewed.get(name), value.get(name))]
+    if not contested:
+        return value
+    rest = {name: number for name, number in value.items() if name not in contested} | {
+        name: current.value[name] for name in contested if name in current.value}
+    try:
+        return resolve([one for one in strategies if one != "merge"], current, value, None,
+                       entry.stamp, alone)
+    except Refused as refusal:
+        if refusal.answer["code"] == "parked" or rest == current.value:
+            raise
+    entry.lost_part = True
+    return rest
 
 
 def check_dependency(swarm, member, key, version):
@@ -226,9 +262,12 @@ def judge(swarm, member, entry, alone):
     # Its writer's own patches may have created the key again.
     deleted = any(one.value is None for one in (current, *unseen[-1:]))
     checked = "if_version" in call or "if_unchanged" in call
-    if op == "put" and (offered := offer_before(swarm, member, entry)):
+    if op == "put" and "base" not in call and (offered := offer_before(swarm, member, entry)):
         ancestor = swarm.ancestor(key, offered, of_put=True)
         concurrent |= ancestor not in (None, current.value)
+    if is_plain_patch(call) and any(one.call["op"] in OVERWRITES and one.state != "committed"
+                                    for one in seen.own):
+        concurrent |= swarm.choose([False, True])  # that write hid the current value
     if entry.taken and entry.taken == current.version:
         concurrent = changed = False
     entry.lost_history = op in EDITS and not seen.includes(current.origin)
@@ -244,20 +283,23 @@ def judge(swarm, member, entry, alone):
         elif "if_unchanged" in call and (changed or may_fail_behind(swarm, entry)
                                          or fails_after_restart(swarm, member, entry)):
             raise Refused("conflict", conflict="version_mismatch")
-        elif op == "patch" and concurrent and not can_patch_again(swarm, member, entry):
-            raise Refused("conflict", conflict="version_mismatch")
         elif op == "patch" and concurrent and entry.had_document and current.value is None:
             raise Refused("conflict", conflict="delete_update")
         value = apply(entry, current.value, current.version + 1, seen.includes, swarm.choose)
         if op in EDITS:
             check_edit(swarm, member, entry, current)
-        if op not in OVERWRITES or checked or value == current.value:
+        if op in ("remove", "off", "rmfield") and value == current.value and value != apply(
+                entry, current.value, current.version + 1, lambda version: True, swarm.choose):
+            raise Refused("conflict", conflict="concurrent_update")
+        if is_plain_patch(call) and concurrent and current.value not in (None, value):
+            value = resolve_patch(entry, kind.strategies, current, value, alone)
+        elif op not in OVERWRITES or checked or value == current.value:
             pass
         elif kind.type != "register":
             if concurrent or (unseen and swarm.choose([False, True])):
                 raise Refused("conflict", conflict="delete_update")
         elif concurrent and not (deleted and swarm.may_recreate(member, key, seen)):
-            value = resolve(kind.strategies, current, value, ancestor, entry.stamp, alone)
+            value = resolve_put(entry, kind.strategies, current, value, ancestor, alone)
         elif "fww" in kind.strategies and None not in (value, current.value):
             raise Refused("conflict")
     except Refused as refusal:
@@ -294,13 +336,6 @@ def check_edit(swarm, member, entry, current):
                          for one in entry.behind)
     if (behind_refusal or entry.lost_history) and swarm.choose([False, True]):
         raise Refused({"rejected", "conflict"})
-
-
-def can_patch_again(swarm, member, entry):
-    """A patch is handed back if its agent has since written the key in another way."""
-    others = any(one.call["op"] != "patch" or one.call.keys() & {"if_unchanged", "if_version"}
-                 for one in member.queued(entry.call["key"]))
-    return not others or swarm.choose([True, False])
 
 
 def fails_after_restart(swarm, member, entry):

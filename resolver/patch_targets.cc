@@ -1,0 +1,143 @@
+#include "resolver/patch_targets.h"
+
+#include <map>
+#include <span>
+#include <utility>
+
+#include "base/hash.h"
+#include "base/json/json_pointer.h"
+#include "base/overload.h"
+
+namespace waggle {
+namespace {
+
+Json document_of(const Register* value) {
+  return value != nullptr ? parse_json_document(value->bytes).value_or(Json()) : Json();
+}
+
+// Makes `into` equal to `from` at the path, or where the path leaves the objects of either.
+void copy_target(const Json& from, std::span<const std::string> path, Json& into) {
+  if (path.empty() || from.object() == nullptr || into.object() == nullptr) {
+    into = from;
+  } else if (const Json* const member = from.find(path.front())) {
+    copy_target(*member, path.subspan(1), (*into.object())[path.front()]);
+  } else {
+    into.erase(path.front());
+  }
+}
+
+}  // namespace
+
+bool replaces_part(const Op& op) {
+  return std::holds_alternative<PatchOp>(op) ||
+         (!field_path(op).empty() && is_one_of<PutOp, DeleteOp>(op_at_path(op)));
+}
+
+PatchTargets::PatchTargets(const Op& op, const Register* document)
+    : document_(document_of(document)) {
+  const auto* patch = std::get_if<PatchOp>(&op);
+  if (patch == nullptr) {
+    paths_ = {field_path(op)};
+    return;
+  }
+  const Json changes = parse_json_document(patch->text).value_or(Json());
+  is_list_ = changes.array() != nullptr;
+  if (is_list_) {
+    for (const Json& operation : *changes.array()) add_operation(operation);
+  } else {
+    Path root;
+    add_members(changes, root);
+  }
+}
+
+void PatchTargets::add_members(const Json& patch, Path& path) {
+  if (patch.object() == nullptr) return paths_.push_back(path);
+  for (const auto& [name, member] : *patch.object()) {
+    path.push_back(name);
+    add_members(member, path);
+    path.pop_back();
+  }
+}
+
+void PatchTargets::add_operation(const Json& operation) {
+  if (const Json* verb = operation.find("op"); verb == nullptr || *verb == "test") return;
+  for (const char* name : {"path", "from"})
+    if (const Json* pointer = operation.find(name);
+        pointer != nullptr && pointer->text() != nullptr)
+      paths_.push_back(parse_json_pointer(*pointer->text()).value_or(Path()));
+}
+
+PatchTargets::Found PatchTargets::find(const Json& document, const Path& path) const {
+  Found found{&document, 0};
+  for (; found.depth < path.size() && found.value->object() != nullptr; ++found.depth) {
+    found.value = found.value->find(path[found.depth]);
+    if (found.value == nullptr) return found;
+  }
+  // An append replaces nothing.
+  const bool appends = is_list_ && found.depth + 1 == path.size() && path.back() == "-" &&
+                       found.value->array() != nullptr;
+  if (appends || (found.depth < path.size() && found.value->is_null())) found.value = nullptr;
+  return found;
+}
+
+std::vector<std::uint64_t> PatchTargets::hashes_in(const Json& document) const {
+  // Many operations can name one large array.
+  std::map<const Json*, std::uint64_t> known{{nullptr, 0}};
+  std::vector<std::uint64_t> hashes;
+  hashes.reserve(paths_.size());
+  for (const Path& path : paths_) {
+    const Json* const value = find(document, path).value;
+    const auto [entry, is_new] = known.try_emplace(value);
+    if (is_new) entry->second = hash128(value->canonical()).low;
+    hashes.push_back(entry->second);
+  }
+  return hashes;
+}
+
+std::vector<std::uint64_t> PatchTargets::hashes() const {
+  return hashes_in(document_);
+}
+
+std::uint64_t PatchTargets::digest() const {
+  std::string text;
+  for (const Path& path : paths_) {
+    const auto [value, depth] = find(document_, path);
+    text += (value != nullptr && depth == path.size() ? value->canonical() : "") + '\n';
+  }
+  return hash128(text).low | 1U;
+}
+
+bool PatchTargets::misses_position(const std::vector<std::uint64_t>& seen) const {
+  if (!is_list_) return false;
+  const std::vector<std::uint64_t> now = hashes();
+  for (std::size_t i = 0; i < paths_.size(); ++i) {
+    const auto [value, depth] = find(document_, paths_[i]);
+    if (value != nullptr && value->array() != nullptr && depth < paths_[i].size() &&
+        (i >= seen.size() || seen[i] != now[i]))
+      return true;
+  }
+  return false;
+}
+
+PatchTargets::Contested PatchTargets::contested(const std::vector<std::uint64_t>& seen,
+                                                const Register& result) const {
+  Contested found;
+  const std::vector<std::uint64_t> now = hashes();
+  if (now == seen) return found;
+  Json rest = document_of(&result);
+  const std::vector<std::uint64_t> after = hashes_in(rest);
+  const Json* restored = nullptr;
+  for (std::size_t i = 0; i < paths_.size(); ++i) {
+    if ((i < seen.size() && seen[i] == now[i]) || now[i] == after[i]) continue;
+    // Consecutive paths can end at the same value.
+    const Json* const value = find(document_, paths_[i]).value;
+    if (value != nullptr && value == std::exchange(restored, value)) continue;
+    std::string& pointer = found.pointers.emplace_back();
+    for (const std::string& name : paths_[i]) pointer = json_pointer_below(pointer, name);
+    if (!is_list_) copy_target(document_, paths_[i], rest);
+  }
+  if (!is_list_ && !found.pointers.empty()) found.rest = {result.content, rest.canonical()};
+  return found;
+}
+
+}  // namespace waggle

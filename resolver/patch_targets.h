@@ -1,0 +1,60 @@
+#pragma once
+
+// The parts of a JSON document that a patch, or a put or removal of a field, replaces. Comparing
+// them with what the writer saw finds a conflict without the ancestor.
+//
+// A target is a path of member names. If the path meets a value that is not an object, that whole
+// value is the target, so an array stands for all of its positions.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/json/json_document.h"
+#include "crdt/op.h"
+#include "crdt/small_types.h"
+
+namespace waggle {
+
+// True for a patch, and for a put or removal of a field.
+[[nodiscard]] bool replaces_part(const Op& op);
+
+class PatchTargets {
+ public:
+  // A null `document` stands for an empty one. REQUIRES: replaces_part(op).
+  PatchTargets(const Op& op, const Register* document);
+
+  [[nodiscard]] std::vector<std::uint64_t> hashes() const;
+  // One hash of all targets, which is never 0. It is stored in outboxes.
+  [[nodiscard]] std::uint64_t digest() const;
+  // True if the operation names a position in an array whose hash is not the one in `seen`.
+  [[nodiscard]] bool misses_position(const std::vector<std::uint64_t>& seen) const;
+
+  struct Contested {
+    std::vector<std::string> pointers;
+    // The result without its changes of them. Empty for a list of operations, which is atomic.
+    std::optional<Register> rest;
+  };
+  // The targets that differ both from `seen` and from the operation's `result`.
+  [[nodiscard]] Contested contested(const std::vector<std::uint64_t>& seen,
+                                    const Register& result) const;
+
+ private:
+  using Path = std::vector<std::string>;
+  struct Found {
+    const Json* value;  // null: absent
+    std::size_t depth;  // the number of names that lead to it
+  };
+
+  void add_members(const Json& patch, Path& path);
+  void add_operation(const Json& operation);
+  [[nodiscard]] Found find(const Json& document, const Path& path) const;
+  [[nodiscard]] std::vector<std::uint64_t> hashes_in(const Json& document) const;
+
+  Json document_;
+  std::vector<Path> paths_;
+  bool is_list_ = false;
+};
+
+}  // namespace waggle

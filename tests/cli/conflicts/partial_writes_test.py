@@ -1,0 +1,211 @@
+"""Patches, field operations and writes with a base obey the key's policy, and report each loss."""
+
+import json
+import time
+
+import program
+
+POLICIES = "".join(f'[[policy]]\nprefix = "{one}"\nstrategy = "{one}"\n'
+                   for one in ("manual", "merge", "keep"))
+
+
+def patch(key, change):
+    return {"op": "patch", "key": key, "patch": change}
+
+
+class WritesCase(program.Case):
+    options = ()
+
+    def setUp(self):
+        super().setUp()
+        self.serve(config=POLICIES)
+
+    def put(self, key, value, *options):
+        return int(self.out("state", "put", key, json.dumps(value), "--type", "json", *options,
+                            *self.options))
+
+    def edit(self, key, change):
+        self.out("state", "patch", key, json.dumps(change), *self.options)
+
+    def value(self, key):
+        return self.json("state", "get", key, *self.options)["value"]
+
+    def run_robot(self, *options, calls):
+        done = self.waggle("agent", "run", "--id", "robot", "--data", "robot", *options,
+                           *self.options, input="".join(json.dumps(one) + "\n" for one in calls))
+        return [event for event in map(json.loads, done.stdout.splitlines())
+                if event["event"] == "settled"]
+
+    def connect(self):
+        return self.run_robot("--drain", "1m", calls=[{"op": "delta"}])
+
+    def offline(self, *calls):
+        time.sleep(0.01)
+        self.run_robot("--coordinator", "ipc://offline", "--drain", "0s", calls=calls)
+        time.sleep(0.01)
+
+
+class OfflinePatches(WritesCase):
+    def test_untouched_parts_apply_and_the_policy_decides_the_others(self):
+        for key in "lww", "keep", "merge", "manual":
+            self.put(key, {"speed": 1, "at": {"x": 0, "y": 0}})
+            self.connect()
+            change = {"speed": 2, "at": {"x": 5}}
+            self.offline(patch(key, change))
+            self.edit(key, {"speed": 0, "at": {"y": 7}})
+            [answer] = self.connect()
+            self.assertFalse(answer["ok"], key)
+            self.assertEqual(self.value(key),
+                             {"speed": 0, "at": {"x": 0 if key == "manual" else 5, "y": 7}})
+            if key != "manual":
+                self.assertEqual((answer["code"], answer["changed"], answer["returned"]["value"]),
+                                 ("conflict", True, change))
+                self.out("receipt", "verify", key)
+
+    def test_a_later_patch_wins_under_lww_and_keeps_other_changes(self):
+        self.put("lww", {"speed": 1})
+        self.connect()
+        self.edit("lww", {"speed": 0, "by": "operator"})
+        self.offline(patch("lww", {"speed": 2}))
+        self.assertTrue(self.connect()[0]["ok"])
+        self.assertEqual(self.value("lww"), {"speed": 2, "by": "operator"})
+        self.assertEqual({one["result"] for one in
+                          self.json("receipt", "verify", "lww")["receipts"]}, {"holds"})
+
+    def test_a_writer_does_not_conflict_with_its_own_earlier_changes(self):
+        for key in "lww", "keep", "merge", "manual":
+            self.put(key, {"a": 0, "b": 0, "gone": 0})
+            self.connect()
+            self.offline(*(patch(key, {"a": n}) for n in (1, 2)),
+                         *({"op": "setfield", "key": key, "field": "b", "value": n}
+                           for n in (1, 2)), {"op": "rmfield", "key": key, "field": "gone"})
+            self.edit(key, {"c": 9})
+            self.assertEqual([one["ok"] for one in self.connect()], [True] * 5, key)
+            self.assertEqual(self.value(key), {"a": 2, "b": 2, "c": 9})
+
+    def test_a_second_patch_does_not_get_past_the_edit_that_stopped_the_first(self):
+        self.put("lww", {"speed": 1})
+        self.connect()
+        self.offline(patch("lww", {"speed": 2, "a": 1}), patch("lww", {"speed": 3}),
+                     {"op": "rmfield", "key": "lww", "field": "speed"})
+        self.edit("lww", {"speed": 0})
+        self.assertEqual([one["code"] for one in self.connect()], ["conflict"] * 3)
+        self.assertEqual(self.value("lww"), {"speed": 0, "a": 1})
+
+    def test_parked_patches_share_a_side_that_has_all_their_changes(self):
+        self.put("manual", {"a": 0, "b": 0})
+        self.connect()
+        self.offline(patch("manual", {"a": 1}), patch("manual", {"b": 1}))
+        self.edit("manual", {"a": 9, "b": 9, "c": 9})
+        self.assertEqual([one["code"] for one in self.connect()], ["parked"] * 2)
+        state = self.json("conflict", "show", "C1")["state"]
+        self.out("conflict", "resolve", "C1", "--take", "B", "--if-state", state)
+        self.assertEqual(self.value("manual"), {"a": 1, "b": 1, "c": 9})
+
+    def test_a_position_never_hits_another_item(self):
+        self.put("lww", {"todo": ["dig", "fill"]})
+        self.connect()
+        self.edit("lww", {"todo": ["plan", "dig", "fill"]})
+        self.offline(patch("lww", [{"op": "remove", "path": "/todo/0"}]),
+                     patch("lww", [{"op": "add", "path": "/todo/-", "value": "rest"}]))
+        self.assertEqual([one["code"] for one in self.connect()], ["conflict", "committed"])
+        self.assertEqual(self.value("lww"), {"todo": ["plan", "dig", "fill", "rest"]})
+
+    def test_a_patch_brings_back_no_fragment_of_a_deleted_document(self):
+        self.put("lww", {"a": 0, "b": 0})
+        self.connect()
+        self.out("state", "rm", "lww")
+        self.offline(patch("lww", {"a": 1}))
+        self.assertEqual(self.connect()[0]["conflict"], "delete_update")
+        self.expect(3, "state", "get", "lww")
+
+
+class PatchesOfMapFields(WritesCase):
+    def test_the_agent_refuses_a_contested_patch_and_repeats_the_others(self):
+        self.out("state", "setfield", "map", "doc", '{"a":0,"b":0}', "--type", "json")
+        self.connect()
+        self.offline(*({**patch("map", change), "field": "doc"} for change in ({"a": 1}, {"b": 1})))
+        self.out("state", "patch", "map", '{"a":9}', "--field", "doc")
+        self.assertEqual([one["code"] for one in self.connect()], ["conflict", "committed"])
+        self.assertEqual(json.loads(self.out("state", "get", "map", "--field", "doc")),
+                         {"a": 9, "b": 1})
+
+
+class Bases(WritesCase):
+    def test_commands_and_agents_get_a_three_way_merge(self):
+        base = self.put("merge", {"a": 0, "b": 0, "c": 0, "d": 0})
+        self.put("merge", {"a": 1, "b": 0, "c": 0, "d": 0}, "--base", base)
+        self.put("merge", {"a": 0, "b": 1, "c": 0, "d": 0}, "--base", base)
+        agent = self.attached_agent("ada")
+        agent.ask(op="get", key="merge")
+        for field in "cd":
+            value = {"a": 0, "b": 0, "c": 0, "d": 0, field: 1}
+            self.assertTrue(agent.ask(op="put", key="merge", value=value, base=base)["ok"])
+        self.assertEqual(self.value("merge"), {"a": 1, "b": 1, "c": 1, "d": 1})
+
+    def test_a_command_that_loses_in_part_fails_and_gets_its_value_back(self):
+        base = self.put("merge", {"a": 0, "b": 0})
+        self.edit("merge", {"a": 1})
+        answer = self.json("state", "put", "merge", '{"a":2,"b":2}', "--type", "json",
+                           "--base", base, code=4)
+        self.assertEqual((answer["changed"], answer["returned"]["value"]), (True, {"a": 2, "b": 2}))
+        self.assertEqual(self.value("merge"), {"a": 1, "b": 2})
+
+    def test_a_group_that_would_lose_in_part_commits_nothing(self):
+        base = self.put("merge", {"a": 0, "b": 0})
+        self.edit("merge", {"a": 1})
+        answer = self.attached_agent("ada").ask(op="group", entries=[
+            {"op": "incr", "key": "n"},
+            {"op": "put", "key": "merge", "value": {"a": 2, "b": 2}, "base": base}])
+        self.assertEqual((answer["code"], answer["changed"]), ("conflict", False))
+        self.expect(3, "state", "get", "n")
+
+    def test_patches_deletions_and_removals_take_a_base(self):
+        base = self.put("keep", {"a": 0, "b": 0})
+        self.edit("keep", {"a": 1})
+        self.out("state", "patch", "keep", '{"b":1}', "--base", base)
+        for write in ("patch", "keep", '{"a":2}'), ("rmfield", "keep", "a"), ("rm", "keep"):
+            self.expect(4, "state", *write, "--base", base)
+        self.expect(4, "state", "put", "keep", "2", "--type", "json", "--base", 0)
+        self.assertEqual(self.value("keep"), {"a": 1, "b": 1})
+        base = int(self.out("state", "add", "set", "oak"))
+        self.out("state", "add", "set", "oak")
+        self.expect(4, "state", "remove", "set", "oak", "--base", base)
+        self.assertEqual(self.value("set"), ["oak"])
+
+    def test_a_base_from_the_future_or_beside_a_version_is_refused(self):
+        self.put("lww", 1)
+        self.assertIn("later than", self.expect(4, "state", "rm", "lww", "--base", 99).stderr)
+        self.expect(2, "state", "rm", "lww", "--base", 1, "--if-version", 1)
+
+    def test_a_full_multi_register_refuses_the_next_value(self):
+        for n in range(16):
+            self.put("many", n, "--beside", "--base", 0)
+        self.expect(4, "state", "put", "many", "late", "--beside", "--base", 0)
+        self.assertEqual(len(self.json("state", "get", "many")["values"]), 16)
+
+
+class Expiry(WritesCase):
+    def left(self, key):
+        return int(self.json("state", "get", key).get("metadata", {}).get("~ttl_ms", 0))
+
+    def test_a_change_of_a_part_keeps_the_time_of_expiry_and_a_put_ends_it(self):
+        agent = self.attached_agent("ada")
+        for key, first, call in (
+                ("doc", ("put", '{"a":0}', "--type", "json"), patch("doc", {"a": 1})),
+                ("n", ("incr",), {"op": "incr"}),
+                ("set", ("add", "oak"), {"op": "add", "elements": ["elm"]}),
+                ("text", ("append", "a"), {"op": "append", "text": "b"})):
+            version = int(self.out("state", first[0], key, *first[1:], "--ttl", "1h"))
+            agent.ask(op="get", key=key, at_least=version)
+            time.sleep(0.01)
+            self.assertTrue(agent.ask(**{**call, "key": key})["changed"])
+            self.assertTrue(3_000_000 < self.left(key) < 3_600_000, key)
+        self.edit("doc", {"a": 2})
+        self.assertGreater(self.left("doc"), 0)
+        self.put("doc", {})
+        self.assertEqual(self.left("doc"), 0)
+
+
+if __name__ == "__main__":
+    program.main()
