@@ -16,6 +16,13 @@ std::map<std::string, std::string> read_tree_merges(capnp::List<wire::Pair>::Rea
   return rules;
 }
 
+std::vector<std::string> read_prefixes(capnp::List<capnp::Text>::Reader list) {
+  std::vector<std::string> prefixes;
+  for (const capnp::Text::Reader prefix : list)
+    prefixes.push_back(read_text(prefix, "prefix", limits::kKeyBytes));
+  return prefixes;
+}
+
 void write_resumption(wire::Resumption::Builder to, const Resumption& from) {
   to.setFirst(from.first.value());
   to.setPrevious(from.previous.value());
@@ -93,7 +100,8 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setWallMillis(from.wall_millis);
   to.setWindow(from.window);
   to.setHeartbeatMillis(from.heartbeat_millis);
-  to.setHasSignedKeys(from.has_signed_keys);
+  auto prefixes = to.initSignedPrefixes(static_cast<unsigned>(from.signed_prefixes.size()));
+  for (unsigned i = 0; i < prefixes.size(); ++i) prefixes.set(i, from.signed_prefixes[i]);
   to.setPrivateKeys(from.private_keys);
   to.setView(from.view);
   to.setLevel(number_of(from.level));
@@ -126,7 +134,7 @@ Welcome read(wire::Welcome::Reader from) {
           .tree_merges = read_tree_merges(from.getTreeMerges()),
           .public_through = read_revision(from.getPublicThrough()),
           .other_view_through = read_revision(from.getOtherViewThrough()),
-          .has_signed_keys = from.getHasSignedKeys()};
+          .signed_prefixes = read_prefixes(from.getSignedPrefixes())};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

@@ -316,7 +316,7 @@ struct Welcome {
   revisionBase @16 :UInt64;
   publicThrough @17 :UInt64;
   otherViewThrough @18 :UInt64;
-  hasSignedKeys @19 :Bool;
+  signedPrefixes @19 :List(Text);
 }
 
 struct Refused {

@@ -291,7 +291,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.longest_round_millis =
       std::min(kRoundMillisMax, std::max(step_.options().round_timeout_millis,
                                          step_.options().policies.longest_timeout_millis()));
-  welcome.has_signed_keys = step_.options().policies.has_signed_keys();
+  welcome.signed_prefixes = step_.options().policies.signed_prefixes();
   welcome.tree_merges = step_.options().policies.tree_merges();
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   const SwarmRow* const row = swarms_.row_of(hello.swarm);

@@ -46,7 +46,7 @@ enum class AuxTable : char {
   kMigratedRecords = 'n',   // key -> MigratedRecord
   kSchedules = 'z',         // name -> progress and last result; schedule_service.cc
   kLastOffers = 'l',        // hash of a key and an agent -> its last report or offer; last_offers.h
-  kSignatures = 'x',        // "optional" if no policy required them at the last welcome
+  kSignatures = 'x',        // "prefixes" -> Welcome::signed_prefixes; write_client.cc
   kClockOffset = 'c',       // "offset" -> the agent's clock error; corrected_clock.h
   kEphemeralWriters = 'w'   // hash of a key -> its last writer, and since when
 };

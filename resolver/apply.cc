@@ -64,15 +64,13 @@ Verdict patch_document(const PatchOp& patch, const Register* document) {
   return Verdict::applies(*std::move(patched));
 }
 
-// Returns nothing unless this is a patch or a typed operation that fits the JSON in a register.
-std::optional<Verdict> edit_document(const Op& op, const Value* held, const Author& author) {
-  const auto* document = std::get_if<Register>(held);
-  if (const auto* patch = std::get_if<PatchOp>(&op);
-      patch != nullptr && (held == nullptr || document != nullptr))
-    return patch_document(*patch, document);
-  if (document == nullptr || type_needed(op).value_or(ValueType::kRegister) == ValueType::kRegister)
-    return std::nullopt;
-  return merge_into_document(op, *document, author.appends);
+// edit_document() for any value, or for none.
+std::optional<Verdict> edit_value(const Op& op, const Value* held, const Author& author) {
+  if (const auto* document = std::get_if<Register>(held))
+    return edit_document(op, *document, author);
+  const auto* patch = std::get_if<PatchOp>(&op);
+  if (patch == nullptr || held != nullptr) return std::nullopt;
+  return patch_document(*patch, nullptr);
 }
 
 struct Situation {
@@ -257,8 +255,11 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
     copy.own_through.push_back({author.incarnation, mine->seq});
     return copy;
   }
-  if (current == nullptr || entry.base.given) return std::nullopt;
+  if (current == nullptr) return std::nullopt;
   const BaseDetails& base = entry.base;
+  if (base.given)
+    return !*base.given && !current->live() ? std::optional(informed(current->version))
+                                            : std::nullopt;
   const bool follows_put =
       base.own_put && current->writer == Writer{author.agent, author.incarnation, base.own_put};
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
@@ -276,10 +277,13 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   return std::nullopt;
 }
 
-// Without hashes or an ancestor, any target that exists may be new to the author.
+// Empty if it is unknown, so that every target counts as changed.
 std::vector<std::uint64_t> targets_seen(const Situation& s) {
-  if (!s.entry.base.targets.empty()) return s.entry.base.targets;
-  return PatchTargets(s.entry.op, register_in(s.standing.ancestor)).hashes();
+  const Register* const ancestor = register_in(s.standing.ancestor);
+  const bool knew_nothing = s.entry.saw_absent || !s.author.seen;
+  if (!s.entry.base.targets.empty() || (ancestor == nullptr && !knew_nothing))
+    return s.entry.base.targets;
+  return PatchTargets(s.entry.op, ancestor).hashes();
 }
 
 // The policy decides the contested targets as it would a put. If they lose, the rest applies.
@@ -287,7 +291,7 @@ Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested
   const Register* const ancestor = register_in(s.standing.ancestor);
   std::optional<Verdict> on_ancestor;
   if (ancestor != nullptr && s.policy.strategy == Strategy::kMerge && contested.rest)
-    on_ancestor = edit_document(s.entry.op, &*s.standing.ancestor->value, s.author);
+    on_ancestor = edit_document(s.entry.op, *ancestor, s.author);
   const bool merges = on_ancestor && on_ancestor->kind == Kind::kApply;
   if (merges) result = std::get<Register>(*std::move(on_ancestor->value));
   Verdict verdict = settle_register(s, result, merges);
@@ -299,6 +303,12 @@ Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested
         fmt::format("applied in part: {} changed the same fields, which were kept: {}",
                     concurrent_writer(*s.current(), s.author), first_of(contested.pointers));
   }
+  if (verdict.kind == Kind::kConflict && !merges && verdict.reason == Reason::kBaseLost) {
+    verdict.reason = Reason::kNone;
+    verdict.text =
+        fmt::format("'{}' was written concurrently by {}; both changed {}", s.entry.key.value(),
+                    concurrent_change(*s.current(), s.author), first_of(contested.pointers));
+  }
   verdict.merged = verdict.kind == Kind::kApply;
   verdict.weighed = std::move(result);
   return verdict;
@@ -308,7 +318,7 @@ Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested
 std::optional<Verdict> judge_document(const Situation& s, bool expected) {
   if (!s.live() || s.policy.type.value_or(ValueType::kRegister) != ValueType::kRegister)
     return std::nullopt;
-  std::optional<Verdict> verdict = edit_document(s.entry.op, s.target(), s.author);
+  std::optional<Verdict> verdict = edit_value(s.entry.op, s.target(), s.author);
   if (!verdict) return verdict;
   if (verdict->kind == Kind::kApply) verdict->merged = s.concurrent();
   const BaseDetails& base = s.entry.base;
@@ -358,6 +368,12 @@ Verdict judge_op(const Situation& s, bool expected) {
 
 }  // namespace
 
+std::optional<Verdict> edit_document(const Op& op, const Register& document, const Author& author) {
+  if (const auto* patch = std::get_if<PatchOp>(&op)) return patch_document(*patch, &document);
+  if (type_needed(op).value_or(ValueType::kRegister) == ValueType::kRegister) return std::nullopt;
+  return merge_into_document(op, document, author.appends);
+}
+
 bool adds_to_document(const Op& op, const Record* record) {
   return register_in(record) != nullptr && grows(op) && !starts_sequence(op, *record->value) &&
          type_needed(op).value_or(ValueType::kRegister) != ValueType::kRegister;
@@ -400,7 +416,9 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
         fmt::format("a concurrent write set '{}' to its current value, and the later write wins",
                     entry.key.value()),
         "lww");
-  if (edits_other_value(entry, s.current()))
+  // A change of a part would bring back only a fragment of its base.
+  if (edits_other_value(entry, s.current()) ||
+      (replaces_part(entry.op) && grows(entry.op) && entry.base.given > Revision() && !s.live()))
     return Verdict::conflicts(ConflictKind::kDeleteUpdate, other_value_text(entry.key));
   std::optional<Verdict> edited = judge_document(s, expected);
   if (std::optional<Verdict> verdict = edited ? std::nullopt : check_type(s))
@@ -473,7 +491,7 @@ std::optional<Value> apply_locally(const Op& op, std::optional<Value> value, con
   if (std::holds_alternative<DeleteOp>(op)) return std::nullopt;
   const std::optional<ValueType> needed = type_needed(op);
   const Value* held = merge_target(op, value);
-  std::optional<Verdict> edited = edit_document(op, held, author);
+  std::optional<Verdict> edited = edit_value(op, held, author);
   if (!edited && (!needed || (held != nullptr && type_of(*held) != *needed))) return value;
   const Dot dot{Revision(limits::kNumberMax), place, author.writer()};
   Verdict verdict = edited ? *std::move(edited) : merge_op(op, held, {author, dot, {}, true, true});

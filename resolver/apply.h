@@ -49,6 +49,9 @@ struct Standing {
   const SettleConcurrent* settle = nullptr;  // if set, it is called for settle_concurrent()
 };
 
+// Returns nothing unless this is a patch, or a typed operation that fits the JSON in the register.
+[[nodiscard]] std::optional<Verdict> edit_document(const Op& op, const Register& document,
+                                                   const Author& author);
 // True if the operation is meant for the JSON in this record, and would create an absent key.
 [[nodiscard]] bool adds_to_document(const Op& op, const Record* record);
 // True if the entry edits a text, list or JSON document that has since been deleted or replaced.

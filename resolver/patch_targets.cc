@@ -1,6 +1,7 @@
 #include "resolver/patch_targets.h"
 
 #include <map>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -10,6 +11,9 @@
 
 namespace waggle {
 namespace {
+
+// Beyond this, the whole document is a merge patch's one target. Each path repeats its parents.
+constexpr std::size_t kTargetBytesMax = std::size_t{8} << 20;
 
 Json document_of(const Register* value) {
   return value != nullptr ? parse_json_document(value->bytes).value_or(Json()) : Json();
@@ -46,15 +50,22 @@ PatchTargets::PatchTargets(const Op& op, const Register* document)
     for (const Json& operation : *changes.array()) add_operation(operation);
   } else {
     Path root;
-    add_members(changes, root);
+    std::size_t bytes = 0;
+    add_members(changes, root, 0, bytes);
+    if (bytes > kTargetBytesMax) paths_ = {Path()};
   }
 }
 
-void PatchTargets::add_members(const Json& patch, Path& path) {
-  if (patch.object() == nullptr) return paths_.push_back(path);
+void PatchTargets::add_members(const Json& patch, Path& path, std::size_t path_bytes,
+                               std::size_t& all_bytes) {
+  if (all_bytes > kTargetBytesMax) return;
+  if (patch.object() == nullptr || (patch.object()->empty() && !path.empty())) {
+    all_bytes += path_bytes;
+    return paths_.push_back(path);
+  }
   for (const auto& [name, member] : *patch.object()) {
     path.push_back(name);
-    add_members(member, path);
+    add_members(member, path, path_bytes + sizeof(std::string) + name.size(), all_bytes);
     path.pop_back();
   }
 }
@@ -100,9 +111,10 @@ std::vector<std::uint64_t> PatchTargets::hashes() const {
 
 std::uint64_t PatchTargets::digest() const {
   std::string text;
+  std::set<const Json*> added{nullptr};
   for (const Path& path : paths_) {
     const auto [value, depth] = find(document_, path);
-    text += (value != nullptr && depth == path.size() ? value->canonical() : "") + '\n';
+    text += (depth == path.size() && added.insert(value).second ? value->canonical() : "") + '\n';
   }
   return hash128(text).low | 1U;
 }

@@ -47,7 +47,7 @@ class PatchTargets {
     std::size_t depth;  // the number of names that lead to it
   };
 
-  void add_members(const Json& patch, Path& path);
+  void add_members(const Json& patch, Path& path, std::size_t path_bytes, std::size_t& all_bytes);
   void add_operation(const Json& operation);
   [[nodiscard]] Found find(const Json& document, const Path& path) const;
   [[nodiscard]] std::vector<std::uint64_t> hashes_in(const Json& document) const;

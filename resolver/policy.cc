@@ -277,8 +277,11 @@ std::int64_t Policies::longest_timeout_millis() const {
   return longest;
 }
 
-bool Policies::has_signed_keys() const {
-  return std::ranges::any_of(by_prefix_, [](const auto& one) { return one.second.signed_writes; });
+std::vector<std::string> Policies::signed_prefixes() const {
+  std::vector<std::string> prefixes;
+  for (const auto& [prefix, policy] : by_prefix_)
+    if (policy.signed_writes) prefixes.push_back(prefix);
+  return prefixes;
 }
 
 std::map<std::string, std::string> Policies::tree_merges() const {

@@ -155,7 +155,7 @@ class Policies {
   [[nodiscard]] std::int64_t longest_timeout_millis() const;
   // Changes if the number of versions that any key keeps does. 0 if none are kept.
   [[nodiscard]] std::uint64_t hash_history_depths(std::uint32_t limit) const;
-  [[nodiscard]] bool has_signed_keys() const;
+  [[nodiscard]] std::vector<std::string> signed_prefixes() const;
   // See Welcome::tree_merges.
   [[nodiscard]] std::map<std::string, std::string> tree_merges() const;
 

@@ -65,12 +65,10 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
 
 Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
                           std::int64_t timeout_millis) {
-  const auto make = [&](const Record* current) -> Result<std::vector<Entry>> {
-    Result<Op> op = patch_op(current, patch.field, patch.text);
-    if (!op) return std::unexpected(std::move(op.error()));
-    const bool given = !std::holds_alternative<std::monostate>(patch.expect);
-    return std::vector{
-        Entry{patch.key, given ? patch.expect : ExpectUnchanged{}, *std::move(op), {}}};
+  const bool given = !std::holds_alternative<std::monostate>(patch.expect);
+  const Entry entry{patch.key, given ? patch.expect : ExpectUnchanged{}, {}, {}};
+  const auto make = [&](const Record* current) {
+    return patch_entries(entry, current, patch.text);
   };
   return update_key(client, patch.key, make, timeout_millis);
 }

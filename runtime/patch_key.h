@@ -33,11 +33,10 @@ using MakeEntries = std::function<Result<std::vector<Entry>>(const Record*)>;
 
 struct KeyPatch {
   Key key;
-  std::vector<std::string> field;  // within maps; none: the key itself
   std::string text;
   Expect expect;  // none: what it was made of
 };
-// Errors: of patch_op() and of the client. Retries like update_key().
+// Errors: of patch_entries() and of the client. Retries like update_key().
 [[nodiscard]] Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
                                         std::int64_t timeout_millis);
 

@@ -91,6 +91,10 @@ Result<Op> Sealing::seal(const Key& key, Op op) const {
     settle->value = *std::move(sealed);
     return op;
   }
+  if (std::holds_alternative<PatchOp>(op))
+    return failed(
+        Code::kRejected,
+        fmt::format("'{}' is sealed, so a patch of it takes no base; use if_version", key.value()));
   return failed(
       Code::kRejected,
       fmt::format(

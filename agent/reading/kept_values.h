@@ -1,8 +1,9 @@
 #pragma once
 
-// Keeps the sets and maps that the application has received, so that a removal can be compared with
-// them. A value that the replica still has costs nothing. One that has been replaced, or is outside
-// the subscriptions, is kept within limits of bytes and age. One whose key is gone is dropped.
+// Keeps the sets, maps and documents that the application has received, so that a removal or patch
+// can be compared with them. A value that the replica still has costs nothing. One that has been
+// replaced, or is outside the subscriptions, is kept within limits of bytes and age. One whose key
+// is gone is dropped.
 
 #include <cstddef>
 #include <functional>
@@ -15,9 +16,10 @@
 
 namespace waggle::agent_core {
 
-// True if the effect of a removal depends on a value of this type.
-[[nodiscard]] inline bool is_collection(ValueType type) {
-  return type != ValueType::kRegister && type != ValueType::kText && type != ValueType::kList;
+// True if the effect of a removal or patch depends on this value.
+[[nodiscard]] inline bool is_collection(const Value& value) {
+  if (const auto* held = std::get_if<Register>(&value)) return held->content == ContentType::kJson;
+  return type_of(value) != ValueType::kText && type_of(value) != ValueType::kList;
 }
 
 class KeptValues {

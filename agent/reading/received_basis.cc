@@ -72,7 +72,7 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
 bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
   if (!removes_a_part(entry.op)) return false;
   const RecordPtr collection = received.collection.lock();
-  if (!collection) return received.absent;
+  if (!collection || register_in(collection.get()) != nullptr) return received.absent;
   const Author author{step_.options().agent, {}, {}, {}, received.seen.revision, {}};
   const std::optional<Value> after = apply_locally(entry.op, collection->value, author, 0);
   return after && content_hash(*after) == collection->content;
@@ -172,6 +172,13 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   if (received->last_put.incarnation == view_.outbox().incarnation())
     basis.own_put = received->last_put.seq;
   return basis;
+}
+
+RecordPtr ReceivedVersions::received_document(const Entry& entry) const {
+  const Received* const received = tracks(entry.key) ? find(entry) : nullptr;
+  RecordPtr document = received != nullptr ? received->collection.lock() : nullptr;
+  return register_in(document.get()) != nullptr && received_basis(entry).behind ? document
+                                                                                : nullptr;
 }
 
 KnownVersion ReceivedVersions::known_version(const Key& key) const {

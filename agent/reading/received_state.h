@@ -27,7 +27,8 @@ struct ReceivedState {
   std::optional<Revision> read_at = {};  // unlike `seen`, own writes do not move it
   // Set if the value was a map, or a text or list that is not empty, or may have been.
   Revision units_at = {};
-  // The value, if the effect of a removal depends on it. It expires; see KeptValues.
+  // The value, if a removal or patch depends on it; a document with the own changes of its parts.
+  // It expires; see KeptValues.
   std::weak_ptr<const Record> collection = {};
   // Replaces `units_at` for the fields that own writes have edited or removed since.
   std::vector<std::pair<std::vector<std::string>, Revision>> field_units_at = {};

@@ -58,7 +58,7 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                                                        bool absent, const RecordPtr& record,
                                                        Revision read_as, const Path& field) {
   const RecordPtr collection =
-      record && record->live() && is_collection(type_of(*record->value)) ? record : nullptr;
+      record && record->live() && is_collection(*record->value) ? record : nullptr;
   Received now{.seen = seen,
                .version = record ? record->version : Revision(),
                .read_at = seen.revision,

@@ -93,10 +93,14 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void note_write(const Mutation& mutation, const Entry& entry);
   // For a write that takes in the committed record `base`, which may be null.
   void note_derived(const Mutation& mutation, const Entry& entry, const Record* base);
+  // For any write. Keeps the received document as the application knows it.
+  void edit_document(const Mutation& mutation, const Entry& entry);
   void note_renumbered(const OwnThrough& old, const Mutation& mutation);
 
   // For a value or a position that the application has chosen.
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
+  // The JSON to which a change of a part refers. Null if that is the view, or is no longer kept.
+  [[nodiscard]] RecordPtr received_document(const Entry& entry) const;
   // For the positions of an edit; see BaseDetails.
   [[nodiscard]] Revision counted_at(const Entry& entry) const;
   // For a value that is computed from the view.

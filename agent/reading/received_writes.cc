@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "agent/reading/received_versions.h"
+#include "resolver/apply.h"
+#include "resolver/own_view.h"
 #include "resolver/update.h"
 
 namespace waggle::agent_core {
@@ -164,6 +166,24 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
   }
   set_last_put(received, {mutation.incarnation, mutation.seq});
   received.generation = generation_;
+}
+
+void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entry) {
+  const auto found = keys_.find(entry.key);
+  if (found == keys_.end()) return;
+  for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
+    const RecordPtr document = state->collection.lock();
+    if (register_in(document.get()) == nullptr) continue;
+    std::shared_ptr<Record> edited;
+    if (!overwrites(entry.op)) {
+      edited = std::make_shared<Record>();
+      edited->value = apply_locally(entry.op, document->value,
+                                    own_author(step_.options().agent, mutation, entry), 0);
+    }
+    state->collection = edited;
+    values_.keep(entry.key, edited, step_.now(), !state->field.empty());
+    if (state->field.empty()) return;
+  }
 }
 
 void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,

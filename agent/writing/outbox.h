@@ -33,6 +33,15 @@ namespace waggle {
 // Computes a write again from another value of its key; see UpdateCommand::make.
 using Remake = std::shared_ptr<const std::function<Result<std::vector<Entry>>(const Record*)>>;
 
+// What an agent that applies a patch itself needs to find and settle a conflict.
+struct AppliedPatch {
+  std::vector<std::uint64_t> targets;  // see BaseDetails
+  bool is_list = false;
+  // The write's first timestamp and base, once it has been repeated.
+  Hlc made_at = {};
+  Revision made_on = {};
+};
+
 struct Pending {
   Mutation mutation;
   RequestId request;                   // 0: written by an earlier process
@@ -50,11 +59,11 @@ struct Pending {
   SessionId made_in;          // the session that was attached when it was made, if any
   std::vector<bool> blind;    // by entry, while that session lasts; empty for a full replica
   Intent intent;
-  Remake remake;                       // null unless this process made it as a patch
-  std::vector<std::uint64_t> targets;  // with `remake`; see BaseDetails
-  std::uint32_t rebuilds = 0;          // by this process
-  bool derived = false;                // the agent has computed its values from the view
-  bool overtaken = false;  // it repeats a patch, and has yet to be applied to the new value
+  Remake remake;  // null unless this process made it as a patch
+  AppliedPatch applied;
+  std::uint32_t rebuilds = 0;  // by this process
+  bool derived = false;        // the agent has computed its values from the view
+  bool overtaken = false;      // it repeats a patch, and has yet to be applied to the new value
   std::optional<Error> withdrawn_for;  // if that is not an earlier write
 
   // Null if the write has no entry for the key.

@@ -53,7 +53,8 @@ bool has_positions(const RecordPtr& record) {
 }
 
 bool is_repeatable(const Pending* write) {
-  return write->is_patch() && write->intent.follows_view && write->intent.expected_unchanged;
+  return write->is_patch() && !write->mutation.entries.front().base.given &&
+         write->intent.follows_view && write->intent.expected_unchanged;
 }
 
 Result<Entry> patch_again(const Pending& write, const Entry& entry, const Record* actual) {
@@ -67,7 +68,7 @@ Result<Entry> patch_again(const Pending& write, const Entry& entry, const Record
 // True if `again` may replace something in `actual` that the patch was not made for.
 bool is_contested(const Pending& write, const Entry& again, const Register* actual) {
   if (actual != nullptr && register_in(again.op) == *actual) return false;
-  if (write.remake) return again.base.targets != write.targets;
+  if (write.remake) return again.base.targets != write.applied.targets;
   const PatchOp patch{write.intent.patch};
   const PatchTargets targets(patch, actual);
   const std::uint64_t replaced = write.intent.replaced;
@@ -295,6 +296,10 @@ void Rebuilder::Pass::replace(Pending& write, Mutation rebuilt) {
       rebuilt.context != mutation.context ||
       !std::ranges::equal(rebuilt.entries, mutation.entries, {}, &Entry::seen, &Entry::seen);
   rebuilt.hlc = rebased ? owner_.step_.timestamp() : Hlc{mutation.hlc.bits + 1};
+  // So does a contested patch.
+  if (const auto& given = rebuilt.entries.front().base.given; given && write.is_patch())
+    rebuilt.hlc = {
+        (mutation.entries.front().base.given ? mutation.hlc : write.applied.made_at).bits + 1};
   owner_.count(mutation, false);
   mutation = std::move(rebuilt);
   owner_.count(mutation, true);
@@ -358,11 +363,8 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
   const PatchTargets believed(patch, document_at(state.replay->believed(), field_path(entry.op)));
   if (!overtaken && PatchTargets(patch, actual).misses_position(believed.hashes())) return false;
   Result<Entry> patched = patch_again(write, entry, state.replay->actual());
-  // The agent does not know the policy. A connected one has lost only a race, so its patch counts
-  // as the later write.
-  const bool raced = write.made_in && write.made_in == owner_.link_.session() &&
-                     !PatchTargets(patch, actual).misses_position(write.targets);
-  if (patched && overtaken && !raced && is_contested(write, *patched, actual))
+  const bool contested = patched && overtaken && is_contested(write, *patched, actual);
+  if (contested && (write.applied.is_list || patch_form_of(intent.patch) == PatchForm::kList))
     patched = failed(Code::kConflict,
                      fmt::format("another writer has changed the same part of '{}' since this "
                                  "patch was made; read it and write again",
@@ -371,6 +373,11 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
   if (!patched) return false;
   entry.op = std::move(patched->op);
   if (lost_condition) entry.expect = intent.expected_unchanged ? ExpectUnchanged{} : Expect();
+  if (contested) {
+    // The key's policy decides it as a put.
+    entry.expect = {};
+    entry.base.given = write.applied.made_on;
+  }
   if (tree::is_field(entry.key, tree::Field::kMeta) && state.replay->actual() == nullptr)
     entry.metadata[tree::kFirstMetadata] = "true";
 
@@ -408,8 +415,11 @@ void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
     intent.queued_as = old->first_number();
     Pending& copy = outbox_.add(std::move(again), old->request, true, step_.rows(), intent);
     copy.remake = old->remake;
-    copy.targets = old->targets;
-    copy.made_in = old->made_in;
+    copy.applied = old->applied;
+    if (copy.applied.made_at == Hlc{}) {
+      copy.applied.made_at = old->mutation.hlc;
+      copy.applied.made_on = seen;
+    }
     copy.call = old->call;
     copy.stale_token = old->stale_token;
     copy.rebuilds = old->rebuilds;

@@ -26,7 +26,8 @@ WriteOptions options_for(const UpdateCommand& command, std::vector<Entry>& entri
   options.kind = MutationKind::kComputed;
   if (entries.size() != 1 || (command.patch.empty() && !command.retry)) return options;
   Entry& entry = entries.front();
-  options.targets = std::exchange(entry.base.targets, {});
+  options.applied.targets = std::exchange(entry.base.targets, {});
+  options.applied.is_list = patch_form_of(command.patch) == PatchForm::kList;
   options.remake = std::make_shared<Remake::element_type>(command.make);
   if (put_in(entry)->content != ContentType::kSealed) options.intent.patch = command.patch;
   options.intent.follows_view =
@@ -44,6 +45,21 @@ bool is_sent_as_patch(const UpdateCommand& command, const Entry& entry, bool sig
          put != nullptr && put->content == ContentType::kJson &&
          !entry.key.value().starts_with('~') &&
          (command.retry || std::holds_alternative<std::monostate>(entry.expect));
+}
+
+// If the patch's targets have changed since the application received them, it refers to that
+// version. Returns nothing if the view serves as well.
+std::optional<Basis> refer_to_received(Entry& entry, const ReceivedVersions& received) {
+  const Basis basis = received.received_basis(entry);
+  if (!basis.behind) return std::nullopt;
+  std::vector<std::uint64_t> seen;
+  if (const RecordPtr document = received.received_document(entry))
+    seen = PatchTargets(entry.op, register_in(document.get())).hashes();
+  else if (patch_form_of(std::get<PatchOp>(entry.op).text) == PatchForm::kMerge)
+    return std::nullopt;
+  if (seen == entry.base.targets) return std::nullopt;
+  entry.base.targets = std::move(seen);  // without any, the coordinator looks for the ancestor
+  return basis;
 }
 
 }  // namespace
@@ -65,7 +81,7 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   Result<std::vector<Entry>> entries = command.make(current.get());
   if (!entries) return std::unexpected(std::move(entries.error()));
   const bool as_patch =
-      !entries->empty() && is_sent_as_patch(command, entries->front(), writes.must_sign());
+      !entries->empty() && is_sent_as_patch(command, entries->front(), writes.must_sign(key));
   if (as_patch) {
     Entry& entry = entries->front();
     entry.op = PatchOp{command.patch};
@@ -96,7 +112,9 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   }
 
   // A condition that the application has asked for refers to what it last received.
-  if (entries->size() == 1 && expects_unchanged(entries->front()) && !command.retry) {
+  if (auto earlier = as_patch ? refer_to_received(entries->front(), received) : std::nullopt) {
+    options.basis = earlier;
+  } else if (entries->size() == 1 && expects_unchanged(entries->front()) && !command.retry) {
     if (const Basis basis = received.received_basis(entries->front()); basis.behind)
       options.basis = basis;
   } else if (remote && command.fetched_at) {

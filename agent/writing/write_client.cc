@@ -16,7 +16,14 @@
 namespace waggle::agent_core {
 namespace {
 
-constexpr const char* kOptionalRow = "optional";
+constexpr const char* kPrefixesRow = "prefixes";
+
+struct SignedPrefixes {
+  std::vector<std::string> prefixes;
+  friend void layout(Fields& fields, SignedPrefixes& row) {
+    fields.list(row.prefixes, SIZE_MAX, [&](std::string& prefix) { fields.string(prefix); });
+  }
+};
 
 bool needs_current_value(const Entry& entry) {
   return is_edit(entry.op) || std::holds_alternative<ExpectUnchanged>(entry.expect);
@@ -45,20 +52,25 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
 
 void WriteClient::on_welcome(const Welcome& welcome) {
   first_.on_welcome(welcome);
-  if (!step_.options().sign || signing_is_optional_ != welcome.has_signed_keys) return;
-  signing_is_optional_ = !welcome.has_signed_keys;
-  if (signing_is_optional_)
-    step_.tables().put(AuxTable::kSignatures, kOptionalRow, "1");
-  else
-    step_.tables().erase(AuxTable::kSignatures, kOptionalRow);
+  if (!step_.options().sign || signed_prefixes_ == welcome.signed_prefixes) return;
+  signed_prefixes_ = welcome.signed_prefixes;
+  step_.tables().put(AuxTable::kSignatures, kPrefixesRow,
+                     encode_fields(SignedPrefixes{signed_prefixes_}));
+}
+
+bool WriteClient::must_sign(const Key& key) const {
+  return step_.options().sign &&
+         std::ranges::any_of(signed_prefixes_, [&](const std::string& prefix) {
+           return key.value().starts_with(prefix);
+         });
 }
 
 void WriteClient::start() {
-  step_.tables().restore_bytes(AuxTable::kSignatures,
-                               [this](const std::string& row, const std::string& value) {
-                                 signing_is_optional_ = row == kOptionalRow && value == "1";
-                                 return signing_is_optional_;
-                               });
+  step_.tables().restore<SignedPrefixes>(AuxTable::kSignatures,
+                                         [this](const std::string&, SignedPrefixes row) {
+                                           signed_prefixes_ = std::move(row.prefixes);
+                                           return true;
+                                         });
   first_.start();
   outbox_.for_each([this](const Pending& pending) {
     if (!pending.has_context) first_.note_stored_write(pending.mutation.hlc);
@@ -113,10 +125,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   mutation.fence = *fence;
   mutation.entries = command.entries;
   for (Entry& entry : mutation.entries)
-    if (replaces_part(entry.op) && !options.derived && !entry.base.given &&
-        register_in(follower_.replica().find(entry.key).get()) != nullptr)
-      entry.base.targets =
-          PatchTargets(entry.op, register_in(view_.find(entry.key).get())).hashes();
+    if (replaces_part(entry.op) && !options.derived && !entry.base.given) set_targets(entry);
   const bool has_state = follower_.replica().holds_state();
   Status valid = command.as_of ? apply_as_of(*command.as_of, mutation)
                  : has_state   ? set_context(mutation, options, start)
@@ -143,7 +152,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
       outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
   submitter_.rebuilder().note_added(pending);
   pending.remake = options.remake;
-  pending.targets = options.targets;
+  pending.applied = options.applied;
   pending.call = call;
   pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;
@@ -161,9 +170,17 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   return {};
 }
 
+void WriteClient::set_targets(Entry& entry) const {
+  RecordPtr seen = received_.received_document(entry);
+  if (!seen && register_in(follower_.replica().find(entry.key).get()) != nullptr)
+    seen = view_.find(entry.key);
+  if (seen) entry.base.targets = PatchTargets(entry.op, register_in(seen.get())).hashes();
+}
+
 // An operation on the JSON in a register takes in the whole document, as a patch does.
 void WriteClient::note_write(const Pending& write, const RecordPtr& fetched) {
   for (const Entry& entry : write.mutation.entries) {
+    received_.edit_document(write.mutation, entry);
     if (!overwrites(entry.op) || !write.derived) received_.note_write(write.mutation, entry);
     if (overwrites(entry.op) && !write.derived) continue;
     const RecordPtr base = fetched ? fetched : follower_.replica().find(entry.key);
@@ -226,9 +243,9 @@ Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOption
   entry.seen = basis.seen.revision;
   entry.base.own_put = basis.own_put;
   entry.base.online = basis.behind && is_remote(entry.key);
-  if (entry.base.given) return {};
   entry.saw_absent =
       basis.absent || (creates_blindly(entry) && !(entry.base.online && depends_on_version(entry)));
+  if (entry.base.given) entry.saw_absent = !*entry.base.given;
   if (is_remote(entry.key) && !basis.behind) {
     if (std::holds_alternative<ExpectUnchanged>(entry.expect))
       return failed(Code::kRejected,
@@ -243,7 +260,7 @@ Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOption
                             !outbox_.has_removal(entry.key) &&
                             adds_to_document(entry.op, follower_.replica().find(entry.key).get());
   const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
-  if (edit == nullptr || is_empty_edit(*edit) || options.derived ||
+  if (edit == nullptr || is_empty_edit(*edit) || options.derived || entry.base.given ||
       is_one_of<ExpectVersion, ExpectMine>(entry.expect))
     return {};
   entry.base.counted_at = received_.counted_at(entry);

@@ -27,7 +27,7 @@ struct WriteOptions {
   MutationKind kind = MutationKind::kPlain;
   Intent intent = {};
   Remake remake = {};
-  std::vector<std::uint64_t> targets = {};  // see Pending
+  AppliedPatch applied = {};
 };
 
 class WriteClient final : public Component {
@@ -61,8 +61,8 @@ class WriteClient final : public Component {
     return step_.options().remote_application && !follower_.covers(key);
   }
 
-  // True if the coordinator may refuse a value that this agent could sign and has not.
-  [[nodiscard]] bool must_sign() const { return step_.options().sign && !signing_is_optional_; }
+  // True if this agent signs, and the key's policy may require that.
+  [[nodiscard]] bool must_sign(const Key& key) const;
 
   // Lets the writes go whose earlier claim requests have been answered. False if there were none.
   bool release_writes();
@@ -82,6 +82,7 @@ class WriteClient final : public Component {
                                    const WriteStart* start);
   [[nodiscard]] Basis captured_basis(const WriteStart& start, const std::vector<Entry>& entries,
                                      const Entry& entry) const;
+  void set_targets(Entry& entry) const;
   void observe_timestamp(const Key& key);
   [[nodiscard]] Status set_base(Entry& entry, const Basis& basis,
                                 const WriteOptions& options) const;
@@ -100,7 +101,7 @@ class WriteClient final : public Component {
   StandingOffers& offers_;
   FirstContext first_;
   bool any_awaits_claim_ = false;
-  bool signing_is_optional_ = false;
+  std::vector<std::string> signed_prefixes_{""};  // every key, until a welcome has named them
 };
 
 }  // namespace waggle::agent_core

@@ -510,7 +510,7 @@ Expected<WriteResult> StateSynchronizer::patch_state(const std::string& swarm,
   const Result<PatchForm> form = patch_form_of(patch);
   if (!form) return failure_of(form);
   return parts_->write(swarm, "patch_state()", [&](RequestClient& client) {
-    return patch_key(client, {Key(key), {}, patch, {}}, kAnswerMillis);
+    return patch_key(client, {Key(key), patch, {}}, kAnswerMillis);
   });
 }
 

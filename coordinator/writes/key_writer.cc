@@ -165,9 +165,9 @@ Entry KeyWriter::as_parked_put(const ResolvedEntry& item, const Author& author) 
   if (const ParkedConflict* parked = conflicts_.inbox().of_key(item.entry->key))
     for (const ConflictSide& side : parked->sides)
       if (side.value && author.own({side.agent, side.incarnation, side.seq}))
-        if (auto both = apply_locally(item.entry->op, *side.value, author, 0);
-            both != Value(*side.value))
-          value = std::get<Register>(*std::move(both));
+        if (const auto both = edit_document(item.entry->op, *side.value, author);
+            both && both->kind != Verdict::Kind::kReject)
+          value = both->value ? std::get<Register>(*both->value) : *side.value;
   return {item.entry->key, {}, PutOp{value.content, std::move(value.bytes)}, item.entry->metadata};
 }
 

@@ -348,8 +348,8 @@ class SwarmAgent {
   // A change of a JSON register, made of this agent's view when it is written: an object that is
   // merged into the document and removes with null (RFC 7396), or a list of operations (RFC 6902).
   // If another agent changes the key meanwhile, the parts that it left alone apply, and the key's
-  // policy decides the others. The rules differ only for a sealed or signed value, whose contested
-  // patch is refused under kUnchanged and is a concurrent put under kPolicy. A patch that does not
+  // policy decides the others. The rules differ only for a sealed or signed value, whose patch is a
+  // concurrent put under kPolicy even if no part is contested. A patch that does not
   // fit is a kRejected outcome.
   enum class PatchRule : std::uint8_t { kUnchanged, kPolicy };
   Expected<WriteTicket> patch(std::string_view key, std::string_view patch,

@@ -73,7 +73,7 @@ struct Welcome {
   Revision public_through = {};
   // The last revision at which earlier rules gave this reader another view; 0: none.
   Revision other_view_through = {};
-  bool has_signed_keys = false;  // some policy requires signed writes
+  std::vector<std::string> signed_prefixes{};  // of the policies that require signed writes
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {

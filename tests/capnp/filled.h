@@ -436,6 +436,7 @@ class Filler {
   }
 
  private:
+  void fill(std::optional<Revision>& value) { fill(value.emplace()); }
   template <typename Tag>
   void fill(StrongInt<Tag>& value) {
     value = StrongInt<Tag>(next_++);

@@ -77,7 +77,7 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
     case AuxTable::kReceivedVersions:
       return {"k", word + "\x01\x00"s};
     case AuxTable::kSignatures:
-      return {"optional", "1"};
+      return {"prefixes", "\x01\x01k"};
     case AuxTable::kClockOffset:
       return {"offset", "\x02\x00"s + word};
     case AuxTable::kCachedValues:

@@ -196,7 +196,7 @@ BOOST_AUTO_TEST_CASE(only_a_small_round_broadcasts_its_outcomes) {
 }
 
 BOOST_AUTO_TEST_CASE(a_full_table_of_reports_forgets_the_oldest_and_says_so) {
-  coord::SideTables tables(SwarmId("s"), {});
+  SideTables tables(SwarmId("s"), {});
   coord::LastOffers notes(tables, 16);
   const auto id = [](std::uint64_t n) { return coord::LastOffers::id_of_content(Key("k"), n); };
   for (std::uint64_t n = 1; n <= 100; ++n) {

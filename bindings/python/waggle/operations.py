@@ -54,7 +54,7 @@ class Operations(ABC, Generic[R]):
         self, key: str, value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None, beside: bool | None = None,
         detach: bool | None = None, stub: str | None = None, ephemeral: bool | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
@@ -65,10 +65,10 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def patch(
         self, key: str, patch: Any, *, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Change part of a JSON document."""
         return self._call("patch", locals(), "ttl")
@@ -76,8 +76,9 @@ class Operations(ABC, Generic[R]):
     @returns(replies.PutReply)
     def delete(
         self, key: str, *, ephemeral: bool | None = None, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Delete a key."""
         return self._call("delete", locals())
@@ -95,9 +96,10 @@ class Operations(ABC, Generic[R]):
         type: Literal[
             "counter", "grow-counter", "resettable-counter", "bounded-counter"
         ] | None = None, field: str | Sequence[str] | None = None, token: int | None = None,
-        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Add to a counter."""
         return self._call("incr", locals(), "ttl")
@@ -105,9 +107,9 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def reset(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
-        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Reset a resettable counter, keeping concurrent increments."""
         return self._call("reset", locals(), "ttl")
@@ -115,9 +117,10 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def reserve(
         self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Reserve units of a bounded counter for this agent."""
         return self._call("reserve", locals(), "ttl")
@@ -125,9 +128,10 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def release(
         self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Return reserved units to a bounded counter."""
         return self._call("release", locals(), "ttl")
@@ -135,7 +139,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def handover(
         self, key: str, amount: float | Decimal, to: str, *,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -146,7 +150,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def reclaim(
         self, key: str, amount: float | Decimal, from_: str, *,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -158,7 +162,7 @@ class Operations(ABC, Generic[R]):
     def add(
         self, key: str, elements: Sequence[object] | Mapping[str, Any], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
@@ -170,7 +174,7 @@ class Operations(ABC, Generic[R]):
     def remove(
         self, key: str, elements: Sequence[object] | Mapping[str, Any], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -182,7 +186,7 @@ class Operations(ABC, Generic[R]):
     def max(
         self, key: str, value: Any = OMITTED, *,
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
@@ -194,7 +198,7 @@ class Operations(ABC, Generic[R]):
     def min(
         self, key: str, value: Any = OMITTED, *,
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
@@ -205,9 +209,10 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def once(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
-        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Set a flag permanently."""
         return self._call("once", locals(), "ttl")
@@ -215,7 +220,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def on(
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
@@ -226,7 +231,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def off(
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
@@ -238,9 +243,10 @@ class Operations(ABC, Generic[R]):
     def setfield(
         self, key: str, field: str | Sequence[str], value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None, token: int | None = None,
-        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Write a field of a map."""
         return self._call("setfield", locals(), "ttl")
@@ -248,9 +254,10 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def rmfield(
         self, key: str, field: str | Sequence[str], *, type: str | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Remove a field of a map."""
         return self._call("rmfield", locals(), "ttl")
@@ -260,10 +267,10 @@ class Operations(ABC, Generic[R]):
         self, key: str, at: int, *, text: str | None = None,
         elements: Sequence[object] | Mapping[str, Any] | None = None,
         as_of: str | int | None = None, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Insert into a text or a list."""
         return self._call("insert", locals(), "ttl")
@@ -272,7 +279,7 @@ class Operations(ABC, Generic[R]):
     def erase(
         self, key: str, at: int, *, count: int | None = None,
         type: Literal["shared-text", "list"] | None = None, as_of: str | int | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -284,7 +291,7 @@ class Operations(ABC, Generic[R]):
     def append(
         self, key: str, *, text: str | None = None,
         elements: Sequence[object] | Mapping[str, Any] | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,

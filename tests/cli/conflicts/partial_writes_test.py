@@ -95,9 +95,10 @@ class OfflinePatches(WritesCase):
     def test_parked_patches_share_a_side_that_has_all_their_changes(self):
         self.put("manual", {"a": 0, "b": 0})
         self.connect()
-        self.offline(patch("manual", {"a": 1}), patch("manual", {"b": 1}))
+        self.offline(patch("manual", {"a": 1}), patch("manual", {"b": 1}),
+                     patch("manual", {"b": 1}))
         self.edit("manual", {"a": 9, "b": 9, "c": 9})
-        self.assertEqual([one["code"] for one in self.connect()], ["parked"] * 2)
+        self.assertEqual([one["code"] for one in self.connect()], ["parked"] * 3)
         state = self.json("conflict", "show", "C1")["state"]
         self.out("conflict", "resolve", "C1", "--take", "B", "--if-state", state)
         self.assertEqual(self.value("manual"), {"a": 1, "b": 1, "c": 9})
@@ -120,8 +121,37 @@ class OfflinePatches(WritesCase):
         self.expect(3, "state", "get", "lww")
 
 
+class ConnectedPatches(WritesCase):
+    def read_and_miss(self, agent, key, value, change):
+        agent.ask(op="get", key=key, at_least=self.put(key, value))
+        self.edit(key, change)
+        agent.ask(op="get", key="clock", at_least=self.put("clock", time.time_ns()))
+
+    def test_a_patch_refers_to_the_received_version_with_the_own_changes(self):
+        agent = self.attached_agent("ada")
+        self.read_and_miss(agent, "keep", {"a": 0, "b": 0, "c": 0}, {"a": 9})
+        for n in 1, 2:
+            self.assertTrue(agent.ask(**patch("keep", {"b": n}))["ok"])
+            self.assertTrue(agent.ask(op="setfield", key="keep", field="c", value=n)["ok"])
+        self.assertEqual(agent.ask(**patch("keep", {"a": 1}))["code"], "conflict")
+        self.assertEqual(agent.ask(op="rmfield", key="keep", field="a")["code"], "conflict")
+        self.assertEqual(agent.ask(op="get", key="keep")["value"], {"a": 9, "b": 2, "c": 2})
+        self.assertTrue(agent.ask(**patch("keep", {"a": 1}))["ok"])
+
+    def test_a_position_refers_to_the_received_array(self):
+        agent = self.attached_agent("ada")
+        self.read_and_miss(agent, "lww", {"todo": ["a", "b"]}, {"todo": ["x", "a", "b"]})
+        answer = agent.ask(**patch("lww", [{"op": "remove", "path": "/todo/1"}]))
+        self.assertEqual(answer["code"], "conflict")
+        self.assertEqual(self.value("lww"), {"todo": ["x", "a", "b"]})
+
+    def test_a_long_name_above_many_members_takes_little_memory(self):
+        change = {"n" * 400_000: {f"a{n}": 0 for n in range(40_000)}}
+        self.assertTrue(self.attached_agent("ada").ask(**patch("lww", change))["ok"])
+
+
 class PatchesOfMapFields(WritesCase):
-    def test_the_agent_refuses_a_contested_patch_and_repeats_the_others(self):
+    def test_the_agent_repeats_a_patch_and_a_contested_one_keeps_its_time(self):
         self.out("state", "setfield", "map", "doc", '{"a":0,"b":0}', "--type", "json")
         self.connect()
         self.offline(*({**patch("map", change), "field": "doc"} for change in ({"a": 1}, {"b": 1})))
@@ -172,6 +202,13 @@ class Bases(WritesCase):
         self.out("state", "add", "set", "oak")
         self.expect(4, "state", "remove", "set", "oak", "--base", base)
         self.assertEqual(self.value("set"), ["oak"])
+
+    def test_a_base_of_a_deleted_key_must_say_that_it_is_absent(self):
+        base = self.put("keep", {"a": 0, "b": 0})
+        self.out("state", "rm", "keep")
+        for write in ("patch", "keep", '{"a":1}'), ("setfield", "keep", "a", "1"):
+            self.expect(4, "state", *write, "--base", base)
+        self.put("keep", {}, "--base", 0)
 
     def test_a_base_from_the_future_or_beside_a_version_is_refused(self):
         self.put("lww", 1)

@@ -65,6 +65,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -73,7 +75,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -89,6 +91,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -97,7 +101,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -113,6 +117,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -139,6 +145,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -147,7 +155,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -161,6 +169,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -169,7 +179,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -183,6 +193,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -191,7 +203,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -205,6 +217,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -213,7 +227,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -229,6 +243,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -237,7 +253,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -253,6 +269,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -261,7 +279,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -277,6 +295,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -285,7 +305,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -303,6 +323,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -311,7 +333,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -327,6 +349,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -335,7 +359,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -353,6 +377,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -361,7 +387,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -375,6 +401,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -383,7 +411,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -399,6 +427,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -407,7 +437,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -423,6 +453,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -431,7 +463,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -449,6 +481,8 @@ export type Arguments = {
     type?: "text" | "json" | "bytes";
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -457,7 +491,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -473,6 +507,8 @@ export type Arguments = {
     type?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -481,7 +517,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -501,6 +537,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -509,7 +547,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -531,6 +569,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -539,7 +579,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -555,6 +595,8 @@ export type Arguments = {
     field?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
     /** Write only if the key has this version; 0 means absent */
     if_version?: number | bigint;
     /** Write only if the current value is this agent's write with this seq */
@@ -563,7 +605,7 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is written again */
+    /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
@@ -2054,6 +2096,8 @@ export type GroupEntryInput = {
   stub?: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2062,7 +2106,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2075,6 +2119,8 @@ export type GroupEntryInput = {
   key: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2094,6 +2140,8 @@ export type GroupEntryInput = {
   type?: "counter" | "grow-counter" | "resettable-counter" | "bounded-counter";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2102,7 +2150,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2115,6 +2163,8 @@ export type GroupEntryInput = {
   key: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2123,7 +2173,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2136,6 +2186,8 @@ export type GroupEntryInput = {
   amount: number | bigint | `${number}`;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2144,7 +2196,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2157,6 +2209,8 @@ export type GroupEntryInput = {
   amount: number | bigint | `${number}`;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2165,7 +2219,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2180,6 +2234,8 @@ export type GroupEntryInput = {
   to: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2188,7 +2244,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2203,6 +2259,8 @@ export type GroupEntryInput = {
   from: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2211,7 +2269,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2226,6 +2284,8 @@ export type GroupEntryInput = {
   type?: "set" | "grow-set" | "remove-wins-set";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2234,7 +2294,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2251,6 +2311,8 @@ export type GroupEntryInput = {
   type?: "set" | "grow-set" | "remove-wins-set";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2259,7 +2321,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2274,6 +2336,8 @@ export type GroupEntryInput = {
   kind?: "integer" | "natural" | "real" | "bytes";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2282,7 +2346,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2299,6 +2363,8 @@ export type GroupEntryInput = {
   kind?: "integer" | "natural" | "real" | "bytes";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2307,7 +2373,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2320,6 +2386,8 @@ export type GroupEntryInput = {
   key: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2328,7 +2396,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2343,6 +2411,8 @@ export type GroupEntryInput = {
   type?: "enable-flag" | "disable-flag";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2351,7 +2421,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2366,6 +2436,8 @@ export type GroupEntryInput = {
   type?: "enable-flag" | "disable-flag";
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2374,7 +2446,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2391,6 +2463,8 @@ export type GroupEntryInput = {
   value?: Input;
   /** Content type; a string is text by default */
   type?: "text" | "json" | "bytes";
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2399,7 +2473,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2414,6 +2488,8 @@ export type GroupEntryInput = {
   field: string | readonly string[];
   /** Remove only the field of this type, if several share the name */
   type?: string;
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2422,7 +2498,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2441,6 +2517,8 @@ export type GroupEntryInput = {
   as_of?: string | number | bigint;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2449,7 +2527,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };
@@ -2470,6 +2548,8 @@ export type GroupEntryInput = {
   as_of?: string | number | bigint;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
   /** Write only if the key has this version; 0 means absent */
   if_version?: number | bigint;
   /** Write only if the current value is this agent's write with this seq */
@@ -2478,7 +2558,7 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is written again */
+  /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
   metadata?: { [name: string]: string };

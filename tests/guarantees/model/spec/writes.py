@@ -60,6 +60,9 @@ def make_entry(swarm, member, call):
     if "base" in call:
         named = swarm.at(key, call["base"].step)
         seen = Seen(named if named.live_version else Record())
+    if is_plain_patch(call) and key in member.received:
+        # An agent keeps the documents that it has read, but not those that it has put.
+        seen = swarm.choose([view, member.received[key]])
     entry = Entry(call, swarm.now, seen)
     entry.taken = member.taken.get(key, 0) if key in member.unread and "base" not in call else 0
     entry.recalled = member.earlier is not None and key not in member.received
@@ -72,8 +75,8 @@ def make_entry(swarm, member, call):
         one.call["op"] != "delete" for one in view.own)
     entry.hidden |= op in ("insert", "erase") and replaced
     entry.behind = tuple(member.queued(key)) if op in EDITS else ()
-    entry.viewed = view.value(positions=True) if op == "patch" else None
-    entry.had_document = entry.viewed is not None
+    entry.viewed = seen.value(positions=True) if op == "patch" else None
+    entry.had_document = op == "patch" and view.value(positions=True) is not None
     if op in ("remove", "off", "rmfield") and "if_unchanged" not in call:
         # Removing what the received version lacks applies to the view.
         known = (seen.read or seen.record).value
