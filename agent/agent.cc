@@ -306,8 +306,7 @@ void Agent::Parts::on_heartbeat(const Heartbeat& heartbeat) {
 }
 
 void Agent::Parts::on_ack(const HeartbeatAck& ack) {
-  if (ack.wall_millis > 0 && link.is_latest(ack))
-    submitter.check_clock(ack.wall_millis, link.asked_at());
+  submitter.check_clock(ack.wall_millis, link.asked_at(ack));
   if (!link.handle(ack) || !link.attached()) return;
   follower->catch_up_to(ack.head);
   claims.reconcile_waits(ack.waiting);

@@ -418,7 +418,7 @@ void SessionLink::hasten_first_heartbeat() {
 bool SessionLink::handle(const HeartbeatAck& ack) {
   note_head(ack.head);
   disconnected_ = false;
-  if (attached_ && is_latest(ack)) note_round_trip(step_.now() - asked_at_);
+  if (attached_ && ack.number == heartbeat_number_) note_round_trip(step_.now() - asked_at_);
   // Polls detect their own losses, so no broadcast counts as missed.
   if (polls()) broadcast_ = std::max(broadcast_, ack.broadcast);
   // What had been broadcast at the previous acknowledgement should have arrived by now.

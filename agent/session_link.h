@@ -76,11 +76,12 @@ class SessionLink final : public Component {
   bool handle(const Attached& attached, bool current);
   // Returns false if the session was given up.
   bool handle(const HeartbeatAck& ack);
-  [[nodiscard]] bool is_latest(const HeartbeatAck& ack) const {
-    return ack.number == heartbeat_number_;
-  }
   // When it sent the latest heartbeat, or before that the latest hello.
   [[nodiscard]] Instant asked_at() const { return asked_at_; }
+  // An instant that is not later than the heartbeat that this answers.
+  [[nodiscard]] Instant asked_at(const HeartbeatAck& ack) const {
+    return ack.number == heartbeat_number_ ? asked_at_ : asked_at_ + Millis{-kLongestWait.count};
+  }
   void handle(const ConnectionChanged& connection);
   void handle(const SlowTransfer& transfer);
   void handle(const NoSession& gone);

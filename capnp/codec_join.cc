@@ -101,7 +101,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setWindow(from.window);
   to.setHeartbeatMillis(from.heartbeat_millis);
   auto prefixes = to.initSignedPrefixes(static_cast<unsigned>(from.signed_prefixes.size()));
-  for (unsigned i = 0; i < prefixes.size(); ++i) prefixes.set(i, from.signed_prefixes[i]);
+  for (unsigned i = 0; i < prefixes.size(); ++i) prefixes.set(i, text_of(from.signed_prefixes[i]));
   to.setPrivateKeys(from.private_keys);
   to.setView(from.view);
   to.setLevel(number_of(from.level));

@@ -292,9 +292,14 @@ Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested
   std::optional<Verdict> on_ancestor;
   if (ancestor != nullptr && s.policy.strategy == Strategy::kMerge && contested.rest)
     on_ancestor = edit_document(s.entry.op, *ancestor, s.author);
-  const bool merges = on_ancestor && on_ancestor->kind == Kind::kApply;
-  if (merges) result = std::get<Register>(*std::move(on_ancestor->value));
-  Verdict verdict = settle_register(s, result, merges);
+  const Register* const edited =
+      on_ancestor && on_ancestor->value ? std::get_if<Register>(&*on_ancestor->value) : nullptr;
+  // A merge would overlook a target that is set to the value that it had in the ancestor.
+  const bool merges =
+      edited != nullptr &&
+      std::ranges::includes(PatchTargets(s.entry.op, ancestor).contested({}, *edited).pointers,
+                            contested.pointers);
+  Verdict verdict = settle_register(s, merges ? *edited : result, merges);
   if (verdict.kind == Kind::kConflict && !merges && contested.rest &&
       *contested.rest != *register_in(s.current())) {
     verdict = Verdict::applies(*std::move(contested.rest), fmt::format("patch({})", verdict.rule));
@@ -310,7 +315,7 @@ Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested
                     concurrent_change(*s.current(), s.author), first_of(contested.pointers));
   }
   verdict.merged = verdict.kind == Kind::kApply;
-  verdict.weighed = std::move(result);
+  verdict.weighed = merges && verdict.kind != Kind::kPark ? *edited : std::move(result);
   return verdict;
 }
 
@@ -322,12 +327,15 @@ std::optional<Verdict> judge_document(const Situation& s, bool expected) {
   if (!verdict) return verdict;
   if (verdict->kind == Kind::kApply) verdict->merged = s.concurrent();
   const BaseDetails& base = s.entry.base;
-  // A connected writer without a replica acts on the latest value.
-  const bool may_overlap = s.concurrent() && !(base.online && !base.given && base.targets.empty());
+  const auto* patch = std::get_if<PatchOp>(&s.entry.op);
+  // Without a replica or the document, a connected writer's field acts on the latest value.
+  const bool acts_on_latest =
+      patch == nullptr && base.online && !base.given && base.targets.empty();
+  const bool may_overlap = s.concurrent() && !acts_on_latest;
   // Positions also move if an earlier write of the author was refused.
-  const bool has_hashes = !base.targets.empty() && std::holds_alternative<PatchOp>(s.entry.op) &&
-                          patch_form_of(std::get<PatchOp>(s.entry.op).text) == PatchForm::kList;
-  if (expected || !replaces_part(s.entry.op) || !(may_overlap || has_hashes)) return verdict;
+  const bool has_positions =
+      patch != nullptr && !base.targets.empty() && patch_form_of(patch->text) == PatchForm::kList;
+  if (expected || !replaces_part(s.entry.op) || !(may_overlap || has_positions)) return verdict;
   const PatchTargets targets(s.entry.op, register_in(s.current()));
   const std::vector<std::uint64_t> seen = targets_seen(s);
   if (targets.misses_position(seen))

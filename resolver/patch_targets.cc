@@ -1,5 +1,6 @@
 #include "resolver/patch_targets.h"
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <span>
@@ -148,6 +149,7 @@ PatchTargets::Contested PatchTargets::contested(const std::vector<std::uint64_t>
     for (const std::string& name : paths_[i]) pointer = json_pointer_below(pointer, name);
     if (!is_list_) copy_target(document_, paths_[i], rest);
   }
+  std::ranges::sort(found.pointers);
   if (!is_list_ && !found.pointers.empty()) found.rest = {result.content, rest.canonical()};
   return found;
 }

@@ -32,7 +32,7 @@ class PatchTargets {
   [[nodiscard]] bool misses_position(const std::vector<std::uint64_t>& seen) const;
 
   struct Contested {
-    std::vector<std::string> pointers;
+    std::vector<std::string> pointers;  // sorted
     // The result without its changes of them. Empty for a list of operations, which is atomic.
     std::optional<Register> rest;
   };

@@ -95,6 +95,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void note_derived(const Mutation& mutation, const Entry& entry, const Record* base);
   // For any write. Keeps the received document as the application knows it.
   void edit_document(const Mutation& mutation, const Entry& entry);
+  // For an offer, of which the agent cannot tell what it makes of the document.
+  void forget_document(const Key& key) { edit_document({}, {key, {}, DeleteOp{}, {}}); }
   void note_renumbered(const OwnThrough& old, const Mutation& mutation);
 
   // For a value or a position that the application has chosen.

@@ -126,7 +126,7 @@ void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome
   received.first_field_write = {};
   received.undone = false;
   received.units_at = {};
-  received.collection.reset();
+  if (register_in(received.collection.lock().get()) == nullptr) received.collection.reset();
   received.field_units_at.clear();
 }
 
@@ -171,13 +171,18 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
 void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entry) {
   const auto found = keys_.find(entry.key);
   if (found == keys_.end()) return;
+  // Copying every put would cost more than it gains, but a position in an array needs the copy.
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  const bool has_positions = put != nullptr && overwrites(entry.op) &&
+                             put->content == ContentType::kJson &&
+                             mutation.kind != MutationKind::kComputed && put->bytes.contains('[');
   for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
     const RecordPtr document = state->collection.lock();
-    if (register_in(document.get()) == nullptr) continue;
+    if (register_in(document.get()) == nullptr && !has_positions) continue;
     std::shared_ptr<Record> edited;
-    if (!overwrites(entry.op)) {
+    if (has_positions || !overwrites(entry.op)) {
       edited = std::make_shared<Record>();
-      edited->value = apply_locally(entry.op, document->value,
+      edited->value = apply_locally(entry.op, has_positions ? std::nullopt : document->value,
                                     own_author(step_.options().agent, mutation, entry), 0);
     }
     state->collection = edited;

@@ -494,7 +494,7 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   // A report has the round's timestamp, which a delta answer leaves out.
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
   if (replied && hlc == asked->request.hlc) bases_.note_weighed(reply->offer.value, outcome);
-  if (outcome.fate == OfferFate::kTaken) offers_.note_taken(outcome.key, outcome.version);
+  offers_.note_outcome(outcome);
   if (pending) {
     const bool is_withdrawn = held->state == StandingOffers::State::kWithdrawn;
     offers_.remove(outcome.key);

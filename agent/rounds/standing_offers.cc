@@ -25,6 +25,7 @@ StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& rep
 }
 
 Status StandingOffers::add(const Key& key, Offer offer) {
+  received_.forget_document(key);
   if (offers_.size() >= limits::kOffersPerAgent ||
       bytes_ + key.value().size() + offer.bytes() > limits::kOfferBytes)
     forget_withdrawn(Instant::never());
@@ -126,9 +127,11 @@ StandingOffers::Unread* StandingOffers::find_unread(const Key& key) {
   return nullptr;
 }
 
-void StandingOffers::note_taken(const Key& key, Revision version) {
-  if (const Unread* unread = find_unread(key); unread != nullptr && !unread->edited)
-    received_.note_taken(key, version);
+void StandingOffers::note_outcome(const OfferOutcome& outcome) {
+  if (outcome.took || outcome.fate == OfferFate::kMerged) received_.forget_document(outcome.key);
+  if (outcome.fate != OfferFate::kTaken) return;
+  if (const Unread* unread = find_unread(outcome.key); unread != nullptr && !unread->edited)
+    received_.note_taken(outcome.key, outcome.version);
 }
 
 void StandingOffers::note_edit(const Key& key) {

@@ -50,8 +50,8 @@ class StandingOffers final : public Component {
   void end(const Key& key, OfferFate fate);
   // Ends the overwritten offers, whose outcomes the coordinator cannot give.
   void end_overwritten();
-  // A round has made the last offer or report the key's value.
-  void note_taken(const Key& key, Revision version);
+  // For the key's last offer or report.
+  void note_outcome(const OfferOutcome& outcome);
   // The application changes a part of the key.
   void note_edit(const Key& key);
   // A handler has reported a new value.

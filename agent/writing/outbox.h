@@ -74,7 +74,11 @@ struct Pending {
   [[nodiscard]] OwnThrough first_number() const {
     return intent.queued_as.seq ? intent.queued_as : OwnThrough{mutation.incarnation, mutation.seq};
   }
-  [[nodiscard]] bool is_patch() const { return remake || !intent.patch.empty(); }
+  [[nodiscard]] bool is_patch() const {
+    return remake || !intent.patch.empty() ||
+           (mutation.entries.size() == 1 &&
+            std::holds_alternative<PatchOp>(mutation.entries.front().op));
+  }
   // True if the application knows the values that it writes.
   [[nodiscard]] bool is_chosen() const { return !derived && !is_patch(); }
 

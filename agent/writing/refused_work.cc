@@ -65,7 +65,6 @@ bool must_hand_back(const Pending& write, const Outcome& outcome) {
   const Key& first = entries.front().key;
   if (outcome.code == Code::kConflict)
     return !write.request || write.is_patch() || outcome.changed ||
-           std::holds_alternative<PatchOp>(entries.front().op) ||
            outcome.conflict == ConflictKind::kDependencyChanged || is_node_edit(entries) ||
            std::ranges::any_of(entries, is_edit, &Entry::op);
   if (outcome.code == Code::kUnknown) return !write.request;

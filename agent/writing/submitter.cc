@@ -373,7 +373,7 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
     // The write may have been given a new timestamp since.
     if (!HlcClock::too_far_ahead(pending.mutation.hlc, there))
       return step_.count("ignored_old_clocks");
-    check_clock(there, waiting_since_);
+    step_.note_coordinator_clock(there, waiting_since_);
     correct_timestamps(0, /*were_ahead=*/true);
   } else if (std::exchange(reported_delay_, outcome.reason) != outcome.reason) {
     link_.report_delay(outcome);
@@ -510,6 +510,7 @@ void Submitter::report_lost(const std::function<bool(const Acknowledged&)>& is_l
 // ---- the clock ---------------------------------------------------------------------------------
 
 void Submitter::check_clock(std::int64_t there, Instant asked) {
+  if (there <= 0) return;
   const std::int64_t change = step_.note_coordinator_clock(there, asked);
   // Before the first state, no earlier measurement can have been better.
   if (change != 0 && !follower_.replica().holds_state())

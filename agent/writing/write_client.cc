@@ -180,8 +180,8 @@ void WriteClient::set_targets(Entry& entry) const {
 // An operation on the JSON in a register takes in the whole document, as a patch does.
 void WriteClient::note_write(const Pending& write, const RecordPtr& fetched) {
   for (const Entry& entry : write.mutation.entries) {
-    received_.edit_document(write.mutation, entry);
     if (!overwrites(entry.op) || !write.derived) received_.note_write(write.mutation, entry);
+    received_.edit_document(write.mutation, entry);
     if (overwrites(entry.op) && !write.derived) continue;
     const RecordPtr base = fetched ? fetched : follower_.replica().find(entry.key);
     if (overwrites(entry.op) || std::holds_alternative<PatchOp>(entry.op) ||

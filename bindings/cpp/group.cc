@@ -147,6 +147,9 @@ WriteGroup& WriteGroup::put_json(std::string_view key, std::string_view json) {
   if (!text) parts_->misused(text.error().text);
   return append(*this, key, PutOp{ContentType::kJson, text ? *std::move(text) : std::string()});
 }
+WriteGroup& WriteGroup::patch(std::string_view key, std::string_view patch) {
+  return append(*this, key, PatchOp{std::string(patch)});
+}
 WriteGroup& WriteGroup::put_bytes(std::string_view key, std::string_view bytes) {
   return append(*this, key, PutOp{ContentType::kBytes, std::string(bytes)});
 }

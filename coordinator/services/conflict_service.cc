@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "coordinator/limits.h"
+#include "coordinator/state/record_terms.h"
 #include "protocol/actor.h"
 #include "protocol/detached.h"
 #include "protocol/request_metadata.h"
@@ -134,9 +135,10 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
     outcome.code = Code::kConflict;
     outcome.conflict = ConflictKind::kVersionMismatch;
     if (live) outcome.committed = current;
-    outcome.text = fmt::format("expected version {} of '{}', found {}; read it again and retry",
-                               expected->version.value(), entry.key.value(),
-                               live ? current->version.value() : 0);
+    outcome.text = fmt::format(
+        "expected version {} of '{}', found {}; read it again, and pass that version as "
+        "--if-version",
+        expected->version.value(), entry.key.value(), live ? current->version.value() : 0);
     return outcome;
   }
   std::optional<Register> value = register_of(current.get());
@@ -192,6 +194,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   if (value) record->value = *value;
   record->metadata = entry.metadata;
   record->metadata.erase(kConflictStateMetadata);
+  if (live && value) record->metadata.merge(remaining_ttl(*current, step_.wall_millis()));
   add_metadata(record->metadata, "settled", conflict_name(settle.conflict));
   add_metadata(record->metadata, "settled_by", who);
   if (record->value) record->content = content_hash(*record->value);

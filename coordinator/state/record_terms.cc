@@ -1,6 +1,9 @@
 #include "coordinator/state/record_terms.h"
 
 #include <algorithm>
+#include <set>
+#include <string>
+#include <string_view>
 
 #include "protocol/actor.h"
 #include "protocol/time_to_live.h"
@@ -11,6 +14,25 @@ std::optional<std::int64_t> effective_ttl(const Policy& policy, const Metadata& 
   const std::optional<std::int64_t> own = ttl_millis_of(metadata);
   if (!own) return policy.live_millis;
   return std::min(*own, policy.live_millis.value_or(*own));
+}
+
+Metadata remaining_ttl(const Record& record, std::int64_t wall_millis) {
+  const std::optional<std::int64_t> ttl = ttl_millis_of(record.metadata);
+  if (!ttl) return {};
+  const std::int64_t left = *ttl - (wall_millis - record.commit_wall_millis);
+  return {{kTtlMetadata, std::to_string(std::clamp<std::int64_t>(left, 1, *ttl))}};
+}
+
+Metadata annotations_of(const Record& record) {
+  static const std::set<std::string_view> kOfCoordinator = {
+      "amends",   "amends_revision", "charged_to",  "done_by", "merged_from", "merged_with",
+      kOfferedBy, "proposal",        "proposed_by", "settled", "settled_by",  "task"};
+  Metadata given = record.metadata;
+  std::erase_if(given, [&](const auto& entry) {
+    return entry.first.starts_with('~') || (record.writer.agent.value() == kCoordinatorName &&
+                                            kOfCoordinator.contains(entry.first));
+  });
+  return given;
 }
 
 AgentId quota_owner(const Record& record) {

@@ -15,6 +15,11 @@ namespace waggle {
 [[nodiscard]] std::optional<std::int64_t> effective_ttl(const Policy& policy,
                                                         const Metadata& metadata);
 
+// What is left of the time to live that a write gave the record, as a metadata entry.
+[[nodiscard]] Metadata remaining_ttl(const Record& record, std::int64_t wall_millis);
+// The metadata that an application has given the record.
+[[nodiscard]] Metadata annotations_of(const Record& record);
+
 // The writer, or the agent on whose behalf the coordinator wrote. All clients count as one agent.
 [[nodiscard]] AgentId quota_owner(const Record& record);
 

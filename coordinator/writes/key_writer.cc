@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 #include <variant>
 
@@ -256,8 +257,9 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
         fmt::format("the write to '{}' would lose in part to a concurrent change by {}; read it "
                     "and write again",
                     entry.key.value(), concurrent_change(*item.current, author)));
-  if (item.verdict.value && item.current && item.current->live() && changes_part(mutation, entry))
-    keep_expiry(item);
+  if (item.verdict.value && item.current && item.current->live() &&
+      !item.current->metadata.empty() && !objects_.resolves(entry.key))
+    keep_metadata(mutation, item);
   return item;
 }
 
@@ -290,18 +292,22 @@ bool KeyWriter::affects_ttl(const Mutation& mutation, const ResolvedEntry& item)
          (!changes_part(mutation, *item.entry) && effective_ttl(policy, item.current->metadata));
 }
 
-void KeyWriter::keep_expiry(ResolvedEntry& item) const {
-  const std::optional<std::int64_t> ttl = ttl_millis_of(item.current->metadata);
-  if (!ttl || ttl_millis_of(item.entry->metadata)) return;
-  if (item.entry->signature && step_.policy(item.entry->key.value()).signed_writes) {
+void KeyWriter::keep_metadata(const Mutation& mutation, ResolvedEntry& item) const {
+  const Entry& entry = *item.entry;
+  const bool is_partial = changes_part(mutation, entry);
+  // The author of a merged put cannot have meant to remove a time to live that it had not seen.
+  const bool missed_ttl =
+      item.verdict.merged && !(item.ancestor && ttl_millis_of(item.ancestor->metadata));
+  if ((is_partial || missed_ttl) && !ttl_millis_of(entry.metadata))
+    item.kept = remaining_ttl(*item.current, step_.wall_millis());
+  const auto is_reserved = [](const auto& one) { return one.first.starts_with('~'); };
+  if (is_partial && std::ranges::all_of(entry.metadata, is_reserved))
+    item.kept.merge(annotations_of(*item.current));
+  if (!item.kept.empty() && step_.policy(entry.key.value()).signed_writes)
     item.verdict = Verdict::rejects(
-        Reason::kInvalid, fmt::format("'{}' expires, and a signature covers the time to live; "
-                                      "give `ttl` again",
-                                      item.entry->key.value()));
-    return;
-  }
-  const std::int64_t elapsed = step_.wall_millis() - item.current->commit_wall_millis;
-  item.kept_ttl_millis = std::clamp<std::int64_t>(*ttl - elapsed, 1, *ttl);
+        Reason::kInvalid, fmt::format("'{}' has a time to live or metadata, which a signature must "
+                                      "cover; give `ttl` and `metadata` again",
+                                      entry.key.value()));
 }
 
 void KeyWriter::keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author) {
@@ -426,9 +432,10 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   else if (!record->live() && item.current && item.current->live() && !is_purge(item.entry->op))
     record->merge_state = after_deletion(item.current->merge_state, *item.current->value);
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
-  if (item.kept_ttl_millis > 0)
-    record->metadata[kTtlMetadata] = fmt::to_string(item.kept_ttl_millis);
-  else if (!item.verdict.merged)
+  // In this order, the time to live is the first to get room.
+  for (const auto& [name, text] : item.kept | std::views::reverse)
+    add_metadata(record->metadata, name, text);
+  if (!item.verdict.merged && item.kept.empty())
     record->signature = signature_of(*item.entry, *record);
   // If this put's context stops at an earlier patch, the next one's may leave out this put too.
   const bool unlisted =
@@ -463,7 +470,7 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   if (!item.current) record->others_until = ledger_.state().floor();
   // The writer's own stub of a large value lacks the id that the coordinator gave it.
   record->as_put = std::holds_alternative<PutOp>(item.entry->op) && !item.verdict.merged &&
-                   item.kept_ttl_millis == 0 && !puts_stub(*item.entry) &&
+                   item.kept.empty() && !puts_stub(*item.entry) &&
                    register_in(record.get()) != nullptr &&
                    keyspace_of(item.entry->key.value()) == nullptr;
   if (item.verdict.rule.empty()) return record;

@@ -50,8 +50,8 @@ class KeyWriter {
     RecordPtr ancestor;
     Verdict verdict;
     Hash128 content;
-    bool renewal = false;              // the value is unchanged
-    std::int64_t kept_ttl_millis = 0;  // what is left of the key's time to live, if it keeps that
+    bool renewal = false;  // the value is unchanged
+    Metadata kept = {};    // of the current record
     std::shared_ptr<const PreparedDelta> delta = {};
   };
 
@@ -73,8 +73,8 @@ class KeyWriter {
   [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
   // True if a write that changes no value must still commit, to restart or replace a time to live.
   [[nodiscard]] bool affects_ttl(const Mutation& mutation, const ResolvedEntry& item) const;
-  // For a change of part of a live key.
-  void keep_expiry(ResolvedEntry& item) const;
+  // A change of part of a live key keeps its expiry and its annotations, unless it gives its own.
+  void keep_metadata(const Mutation& mutation, ResolvedEntry& item) const;
   // Stores the timestamp of an entry that changed nothing, if it counts. The key keeps its version.
   void keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,

@@ -37,6 +37,8 @@ class WriteGroup {
   // A register: text, JSON (stored in canonical form), or bytes.
   WriteGroup& put(std::string_view key, std::string_view text);
   WriteGroup& put_json(std::string_view key, std::string_view json);
+  // Like SwarmAgent::patch(), but it can take a base(). Not for a sealed or signed key.
+  WriteGroup& patch(std::string_view key, std::string_view patch);
   WriteGroup& put_bytes(std::string_view key, std::string_view bytes);
   // The rest of a stream. The group borrows it, and reads it when the group is written.
   WriteGroup& put_stream(std::string_view key, std::istream& in,

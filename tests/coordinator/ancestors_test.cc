@@ -82,10 +82,10 @@ BOOST_AUTO_TEST_CASE(a_conflict_parked_behind_merge_has_what_both_began_from) {
   BOOST_TEST((*bench.parked()[0].ancestor == json(kBase)));
 }
 
-BOOST_AUTO_TEST_CASE(a_conflict_of_a_key_without_history_has_none) {
+BOOST_AUTO_TEST_CASE(a_conflict_under_manual_has_it_too) {
   ConflictBench bench;
   BOOST_TEST((park_documents(bench, "m/k").code == Code::kParked));
-  BOOST_TEST(!bench.parked().at(0).ancestor.has_value());
+  BOOST_TEST((bench.parked().at(0).ancestor == json(kBase)));
 }
 
 BOOST_AUTO_TEST_CASE(a_further_side_keeps_the_ancestor_only_if_it_began_there_too) {
@@ -404,7 +404,7 @@ BOOST_AUTO_TEST_CASE(a_keys_history_stays_within_the_versions_of_its_policy) {
   ConflictBench bench;
   Kept kept(bench);
   for (int i = 0; i < 40; ++i) {
-    for (const char* key : {"j/k", "j1/k", "m/k"}) {
+    for (const char* key : {"j/k", "j1/k", "plain"}) {
       (void)bench.put_text("a", key, fmt::format("{}", i), bench.head());
       kept.take();
     }

@@ -199,10 +199,13 @@ BOOST_FIXTURE_TEST_CASE(a_written_key_is_evaluated_in_full, Reporters) {
   BOOST_TEST(sync() == 4U);
 }
 
-BOOST_FIXTURE_TEST_CASE(repeated_offers_bring_a_deleted_key_back, Reporters) {
+BOOST_FIXTURE_TEST_CASE(a_deleted_key_returns_only_with_later_work, Reporters) {
   write("y", DeleteOp{});
   BOOST_TEST(sync() == 2U);
-  BOOST_TEST(counter("y") == 30);
+  BOOST_TEST(counter("y") == -1);
+  members["b"].totals["y"] += 5;
+  sync();
+  BOOST_TEST(counter("y") == 5);
 }
 
 BOOST_FIXTURE_TEST_CASE(repeated_offers_bring_a_cleared_swarm_back, Reporters) {
@@ -351,7 +354,7 @@ BOOST_AUTO_TEST_CASE(a_key_that_is_deleted_between_two_slices_is_evaluated) {
   Reporters swarm(options);
   swarm.between_slices = [&] { swarm.write("y", DeleteOp{}); };
   BOOST_TEST(swarm.sync() == 2U);
-  BOOST_TEST(swarm.counter("y") == 30);
+  BOOST_TEST(swarm.counter("y") == -1);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_restored_coordinator_evaluates_every_offer, Reporters) {

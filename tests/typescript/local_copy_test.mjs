@@ -102,6 +102,22 @@ await scenario("an offer and a report refer to what the copy has shown", async (
   for (const key of keys) assert.deepEqual(await other.get(key), { x: 1, y: 1 });
 });
 
+await scenario("a write of a key that only a copy has shown refers to that", async (swarm) => {
+  const other = swarm.client();
+  for (const received of [false, true]) {
+    const [agent, key] = [await swarm.agent(`ada-${received}`), `merge/${received}`];
+    await other.put(key, { a: 0, b: 0 });
+    await other.put(`${key}/list`, { todo: ["dig", "fill"] });
+    const shown = (await agent.localCopy("merge/*", { received })).getAll();
+    await other.patch(key, { b: 9 });
+    await other.patch(`${key}/list`, { todo: ["plan", "dig", "fill"] });
+    await agent.put(key, { ...shown[key], a: 2 });
+    assert.deepEqual(await other.get(key), { a: 2, b: 9 });
+    const removal = [{ op: "remove", path: "/todo/1" }];
+    await assert.rejects(agent.patch(`${key}/list`, removal), Conflict);
+  }
+});
+
 await scenario("a default copy does not count, and warns once", async (swarm) => {
   const [ada, copy, other] = await open(swarm, {});
   const { mock: warnings } = mock.method(console, "warn", () => {});

@@ -18,7 +18,8 @@ const FIELDS_MAX = 64;
 const REGISTERS = new Set(["text", "json", "bytes"]);
 // Their effect depends on the version that the application has received.
 const POSITIONAL = ["insert", "erase"];
-const BASED = new Set([...POSITIONAL, "put", "delete", "remove", "rmfield", "offer"]);
+const PARTIAL = ["patch", "setfield", "rmfield", "remove"];
+const BASED = new Set([...POSITIONAL, ...PARTIAL, "put", "delete", "offer"]);
 
 interface Version {
   /** An item of a "seen" line. */
@@ -74,6 +75,7 @@ export class ReceivedVersions {
   private calls = 0;
   private membership = 0;
   private forgotAtRejoin = false;
+  private warned = false;
 
   constructor(
     private readonly currentEpoch: () => string | undefined,
@@ -149,7 +151,7 @@ export class ReceivedVersions {
     const { lagging } = this;
     const namesVersion = args.as_of !== undefined;
     for (const write of writes) {
-      if (!this.uncounted.isEmpty && !namesVersion) this.warnIfIgnored(write);
+      if (!this.warned && !this.uncounted.isEmpty && !namesVersion) this.warnIfIgnored(write);
       const hasPosition = POSITIONAL.includes(String(write.op)) && !namesVersion;
       if ((write.if_unchanged || hasPosition) && lagging?.lags(String(write.key), hasPosition))
         throw new Conflict(
@@ -174,7 +176,10 @@ export class ReceivedVersions {
 
   basisOf(keys: readonly string[], conditional: readonly string[] = []): Basis {
     for (const key of keys) {
-      const shown = this.fromCopies && this.newerIn(this.fromCopies, key);
+      // Of a key that it has not received, the application can know only what a copy has shown.
+      const shown =
+        (this.fromCopies && this.newerIn(this.fromCopies, key)) ??
+        (this.versions.get(key) ? undefined : this.uncounted.find(key));
       if (shown) this.add(shown).unsent = true;
     }
     const versions = new Map(keys.map((key) => [key, this.versions.get(key)]));
@@ -322,9 +327,9 @@ export class ReceivedVersions {
     if (!BASED.has(String(op)) || (if_version ?? base) !== undefined || if_absent) return;
     const shown = this.newerIn(this.uncounted, String(key));
     const known = this.fromCopies?.find(String(key)) ?? this.versions.get(String(key))?.item;
-    if (!shown || shown.version === known?.version || (shown.deleted && (!known || known.deleted)))
+    if (!shown || !known || shown.version === known.version || (shown.deleted && known.deleted))
       return;
-    this.uncounted.stop();
+    this.warned = true;
     console.warn(
       `waggle: the ${op} of ${JSON.stringify(key)} ignores the newer version that a local copy ` +
         "has shown; to edit what a copy shows, open it with { received: true }",

@@ -20,7 +20,6 @@ export class ShownVersions {
   private readonly keys = new RecentMap<Shown>(KEYS_MAX);
   /** By pattern: the application has seen all of its keys. */
   private readonly listings = new RecentMap<Position>(PATTERNS_MAX);
-  private stopped = false;
 
   constructor(private readonly lagging?: LaggingReads) {}
 
@@ -32,14 +31,14 @@ export class ShownVersions {
   add(key: string, record: JsonObject | undefined, at: Position): void {
     this.lagging?.noteShown(key, !record, at);
     const known = this.keys.get(key)?.at;
-    if (this.stopped || known === at || isBefore(at, known)) return;
+    if (known === at || isBefore(at, known)) return;
     this.keys.set(key, { at, version: record?.version, type: record?.type } as Shown);
   }
 
   /** Follow it with add() for each key that exists. */
   addListing(pattern: string, at: Position): void {
     this.lagging?.noteListing(pattern, at);
-    if (!this.stopped && !isBefore(at, this.listings.get(pattern))) this.listings.set(pattern, at);
+    if (!isBefore(at, this.listings.get(pattern))) this.listings.set(pattern, at);
   }
 
   /** Returns an item of a "seen" line. */
@@ -53,12 +52,5 @@ export class ShownVersions {
     return version === undefined
       ? { key, epoch: at.epoch, version: at.revision, deleted: true }
       : { key, epoch: at.epoch, version, type: type! };
-  }
-
-  /** Forgets everything, and ignores further reads. */
-  stop(): void {
-    this.stopped = true;
-    this.keys.clear();
-    this.listings.clear();
   }
 }

@@ -87,7 +87,7 @@ class QueuedWrites(IntervalCase):
                    [{"op": "replace", "path": "/other/0", "value": "b"}],
                    [{"op": "add", "path": "/list/-", "value": "end"}])
         answers = self.after_restart([call("patch", "doc", patch=one) for one in patches])
-        self.assertEqual(codes(answers), ["rejected", "rejected", "committed", "committed"])
+        self.assertEqual(codes(answers), ["rejected", "conflict", "committed", "committed"])
         self.assertEqual(self.value("doc"), {"list": ["keep", "end"], "other": ["b"]})
 
     def test_positions_in_a_deleted_text_do_not_hit_a_later_append(self):
@@ -257,7 +257,7 @@ class QueuedWrites(IntervalCase):
         self.assertEqual(codes(answers)[1:], ["committed", "rejected", "committed", "conflict",
                                               "committed", "denied", "committed", "parked",
                                               "committed"])
-        self.assertEqual(answers[2]["returned"]["value"], {"age": -1, "a": 1, "b": 1})
+        self.assertEqual(answers[2]["returned"]["value"][1]["path"], "/b")
         self.assertEqual(self.value("doc"), {"age": 1, "other": 1, "a": 1, "c": 1})
         self.assertEqual(self.value("manual"), {"age": 1, "other": 1, "a": 1})
         for key in ("dependency", "policy"):

@@ -145,6 +145,15 @@ class ConnectedPatches(WritesCase):
         self.assertEqual(answer["code"], "conflict")
         self.assertEqual(self.value("lww"), {"todo": ["x", "a", "b"]})
 
+    def test_positions_count_on_the_own_put_and_patches(self):
+        agent = self.attached_agent("ada")
+        agent.ask(op="put", key="keep", value={"todo": [1, 2, 3]})
+        self.edit("keep", {"other": 1})
+        agent.ask(op="get", key="clock", at_least=self.put("clock", 0))
+        for _ in range(2):
+            self.assertTrue(agent.ask(**patch("keep", [{"op": "remove", "path": "/todo/0"}]))["ok"])
+        self.assertEqual(self.value("keep"), {"todo": [3], "other": 1})
+
     def test_a_long_name_above_many_members_takes_little_memory(self):
         change = {"n" * 400_000: {f"a{n}": 0 for n in range(40_000)}}
         self.assertTrue(self.attached_agent("ada").ask(**patch("lww", change))["ok"])
@@ -180,6 +189,12 @@ class Bases(WritesCase):
                            "--base", base, code=4)
         self.assertEqual((answer["changed"], answer["returned"]["value"]), (True, {"a": 2, "b": 2}))
         self.assertEqual(self.value("merge"), {"a": 1, "b": 2})
+
+    def test_a_merge_does_not_overlook_a_field_that_is_set_back(self):
+        base = self.put("merge", {"a": 1})
+        self.edit("merge", {"a": 9})
+        self.expect(4, "state", "patch", "merge", '{"a":1,"c":2}', "--base", base)
+        self.assertEqual(self.value("merge"), {"a": 9, "c": 2})
 
     def test_a_group_that_would_lose_in_part_commits_nothing(self):
         base = self.put("merge", {"a": 0, "b": 0})
@@ -242,6 +257,20 @@ class Expiry(WritesCase):
         self.assertGreater(self.left("doc"), 0)
         self.put("doc", {})
         self.assertEqual(self.left("doc"), 0)
+
+    def test_merges_and_resolutions_keep_the_expiry_and_patches_the_metadata(self):
+        agent = self.attached_agent("ada")
+        for key in "merge", "manual":
+            base = self.put(key, {"a": 0, "b": 0})
+            agent.ask(op="get", key=key, at_least=base)
+            agent.ask(**patch(key, {"a": 1}), ttl="1h", metadata={"owner": "ops"})
+            self.edit(key, {"a": 2})
+            self.assertEqual(self.json("state", "get", key)["metadata"]["owner"], "ops")
+            self.waggle("state", "put", key, '{"a":0,"b":1}', "--base", base)
+        self.out("conflict", "resolve", "C1", "--take", "B")
+        for key in "merge", "manual":
+            self.assertEqual(self.value(key)["b"], 1)
+            self.assertGreater(self.left(key), 0)
 
 
 if __name__ == "__main__":

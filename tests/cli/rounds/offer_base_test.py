@@ -339,7 +339,7 @@ class Offers(OfferCase):
             self.assertEqual(self.offer(key, tasks("open")), "resolved")
             self.put(key, tasks("open", "urgent", {"id": 2}))
             self.call(self.bob, "delta")
-            self.call(self.bob, "patch", key=key,
+            self.call(self.bob, "patch", key=key, base=self.json("state", "get", key)["version"],
                       patch=[{"op": "replace", "path": "/tasks/1/state", "value": "begun"}])
             for number in range(later_writes):
                 self.put(key, tasks("begun", "urgent", {"id": 2}) | {"edit": number})

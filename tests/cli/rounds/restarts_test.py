@@ -85,7 +85,8 @@ class Counts(RestartCase):
     def test_a_deleted_counter_counts_only_later_work(self):
         agents = {name: self.reporter(name) for name in ("ada", "bob", "eve")}
         for name in agents:
-            self.see(name, "n", 5, crdt="counter", total="saved" if name == "eve" else "since_start")
+            self.see(name, "n", 5, crdt="counter",
+                     total="saved" if name == "eve" else "since_start")
         self.sync("n")
         self.out("state", "rm", "n")
         self.kill(agents["eve"])

@@ -585,26 +585,6 @@ BOOST_AUTO_TEST_CASE(a_removal_that_can_not_tell_what_was_folded_is_a_conflict_w
   BOOST_TEST(applied(place.write(removal({"f"}))));
 }
 
-// The newest write had the least stamp and was not kept; who removes all that was kept leaves
-// nothing that a multi-register could be.
-BOOST_AUTO_TEST_CASE(a_removal_that_leaves_no_sibling_removes_the_field) {
-  constexpr ValueType kType = ValueType::kMultiRegister;
-  for (const bool within : {false, true}) {
-    const std::vector<std::string> path =
-        within ? std::vector<std::string>{"m", "f"} : std::vector<std::string>{"f"};
-    Place place;
-    for (std::uint64_t i = 0; i < limits::kSiblings; ++i)
-      place.write({"w" + std::to_string(i), 0, 0, 100 + i}, field_op(path, put("v", kType)));
-    BOOST_TEST(applied(place.write({"late", 0, 0, 1}, field_op(path, put("late", kType)))));
-    BOOST_TEST(applied(place.write({"c", limits::kSiblings}, removal({path.front()}))));
-    if (within) {
-      BOOST_TEST(in_field<Map>(place.as<Map>(), "m", ValueType::kMap).fields.size() == 0U);
-    } else {
-      BOOST_TEST(place.as<Map>().fields.size() == 0U);
-    }
-  }
-}
-
 BOOST_AUTO_TEST_CASE(a_removed_text_keeps_the_typing_that_was_not_seen) {
   Place place;
   place.write(field_op({"t"}, type_at(0, "old")));

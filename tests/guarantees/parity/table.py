@@ -87,7 +87,7 @@ def registers(name):
             call("put", key=key, value={"a": 3}, ttl="1h", metadata={"by": "me"}),
             call("put", "Conflict", key=key, value=4, if_version=1),
             call("put", "Conflict", key=key, value=5, if_absent=True),
-            call("patch", key=key, patch={"b": 1}),
+            call("patch", key=key, patch={"b": 1}, ttl="2h"),
             boss("get", key=key),
             call("delete", key=key),
             call("delete", key=key),

@@ -39,6 +39,7 @@ class Member:
     edited: set = field(default_factory=set)  # keys that it has patched since offering them
     reading: set = field(default_factory=set)  # keys that leave `unread` once a read is confirmed
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
+    patched: dict = field(default_factory=dict)  # the version that its last patch made
     # Until the next read, where a refused edit began. None if other writes have blurred that.
     doubts: dict = field(default_factory=dict)
 

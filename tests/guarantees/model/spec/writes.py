@@ -139,6 +139,8 @@ def note_outcome(member, entry):
                 member.queued(key) or (member.remote and op == "append"))
             member.doubts[key] = len(entry.left) if simple else None
         return
+    if op == "patch" and entry.state == "committed":
+        member.patched[key] = entry.record
     offer = member.offers.get(key)
     if op == "patch" and entry.state == "committed" and offer and entry.stamp > offer.stamp:
         member.offers[key] = replace(offer, patches=(*offer.patches, entry))
@@ -222,8 +224,8 @@ def is_plain_patch(call):
 
 def resolve_put(entry, strategies, current, value, ancestor, alone):
     result = resolve(strategies, current, value, ancestor, entry.stamp, alone)
-    entry.lost_part = strategies[0] == "merge" and None not in (ancestor, current.value, value) and (
-        result != merge(ancestor, current.value, value)[1])
+    merges = strategies[0] == "merge" and None not in (ancestor, current.value, value)
+    entry.lost_part = merges and result != merge(ancestor, current.value, value)[1]
     return result
 
 
