@@ -79,7 +79,7 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
     case AuxTable::kSignatures:
       return {"prefixes", "\x01\x01k"};
     case AuxTable::kClockOffset:
-      return {"offset", "\x02\x00"s + word};
+      return {"offset", "\x00\x00"s + word};
     case AuxTable::kCachedValues:
       return {hash + "secret", "value"};
   }

@@ -175,7 +175,7 @@ class PipelineTest(Case):
     def test_a_value_that_json_cannot_hold_sends_nothing(self):
         cycle = []
         cycle += [cycle, cycle]
-        for value in (float("inf"), [float("nan")], "\ud800", {"\ud800": 1}, cycle, nested(70)):
+        for value in (float("inf"), [float("nan")], "\ud800", {"\ud800": 1}, cycle, nested(80)):
             self.assertRaises(waggle.Rejected, self.ada.put, "k", value)
             with self.assertRaises(waggle.Rejected), self.ada.pipeline() as batch:
                 batch.put("before", 1)

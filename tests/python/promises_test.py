@@ -59,8 +59,7 @@ class WritesFollowReads(Promises):
         self.ada.remove("s", ["a"])
         self.ada.add("s", ["a", "b"])
         self.bob.delta()
-        answer = self.bob.remove("s", ["a"])
-        self.assertEqual((answer["changed"], answer["conflict"]), (False, "concurrent_update"))
+        self.assertRaisesRegex(waggle.Conflict, "had no effect", self.bob.remove, "s", ["a"])
         self.assertTrue(self.bob.remove("s", ["b"])["changed"])  # it cannot mean what was read
 
     def test_a_node_is_not_deleted_with_a_change_that_was_not_read(self):

@@ -25,17 +25,18 @@ class QueuedPatches(Device):
         self.assertNotIn("overruled", [event["event"] for event in bob.events])
 
     def test_the_writer_of_a_replaced_field_is_told(self):
+        self.online("tablet")
         bob = self.attached_agent("bob")
         bob.ask(op="patch", key="job", patch={"note": "leaking"})
+        self.offline("tablet", [{"op": "patch", "key": "job", "patch": {"note": "sealed"}}])
         self.online("tablet")
-        self.assertEqual(bob.wait_for("overruled", again=True)["rule"], "patch")
+        self.assertEqual(bob.wait_for("overruled", again=True)["rule"], "lww")
 
     def test_they_do_not_revive_a_deleted_document(self):
         self.out("state", "rm", "job")
         outcomes = self.online("tablet")
         self.assertEqual([one["conflict"] for one in outcomes], ["delete_update"] * 2)
-        self.assertEqual(outcomes[1]["returned"]["value"],
-                         {"done": True, "note": "replaced", "owner": "ada"})
+        self.assertEqual(outcomes[1]["returned"]["value"], {"note": "replaced"})
         self.assertEqual(self.out("state", "ls"), "")
 
 

@@ -55,7 +55,7 @@ class Validation(IntervalCase):
         self.out("state", "put", "p", '{"age":1,"name":"Ada"}', "--type", "json")
         self.assertEqual(self.refused(ask(self.attached_agent("ada"), "patch", key="p",
                                           patch={"age": -1}), "/age must be at least 0"),
-                         {"age": -1, "name": "Ada"})
+                         {"age": -1})
         self.out("state", "rm", "p")
 
     def test_a_document_that_is_put_as_text_passes_only_a_schema_of_strings(self):
