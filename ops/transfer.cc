@@ -240,8 +240,9 @@ Result<ExportSummary> export_records(ClientExecutor& executor, const Arguments& 
   const auto add_chunk = [&](const std::vector<Change>& changes) -> Status {
     if (!wanted) return {};
     Result<Json::Array> records = export_page(executor, changes, *revision, omitted);
-    if (records) wanted = take(*std::move(records));
-    return to_status(records);
+    if (!records) return to_status(records);
+    wanted = take(*std::move(records));
+    return {};
   };
   const auto add_page = [&](const QueryResult& page) {
     if (!revision && !arguments.has("at") && !has_history(executor, page.at.revision)) {

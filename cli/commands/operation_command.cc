@@ -247,8 +247,9 @@ Status keep_json_type(ClientExecutor& executor, Request& put, std::optional<Valu
   arguments.set("type", "json");
   arguments.set("value", *parsed);
   Result<Request> typed = make_request(*put.operation, arguments.json());
-  if (typed) put = *std::move(typed);
-  return to_status(typed);
+  if (!typed) return to_status(typed);
+  put = *std::move(typed);
+  return {};
 }
 
 int run_connected(const Invocation& call, const CommandFunctions& functions) {

@@ -101,7 +101,9 @@ BOOST_AUTO_TEST_CASE(a_read_modify_write_keeps_a_large_value) {
 BOOST_AUTO_TEST_CASE(a_put_is_refused_after_a_callback_or_a_conflict_gave_only_the_stub) {
   const auto hive = serve();
   std::atomic<int> stubs = 0;
-  const auto count = [&](const StateChange& change) { stubs += change.items.size(); };
+  const auto count = [&](const StateChange& change) {
+    stubs += static_cast<int>(change.items.size());
+  };
   const auto watcher = join(member(*hive, "watcher"));
   const ScopedWatch watch = take(watcher->watch("k", count));
   const auto listener = join(member(*hive, "listener"), {.on_change = count});
