@@ -27,7 +27,8 @@ def base_of(swarm, member, key, view):
     known = member.holds(key) or not (member.remote or key in member.wrote_last)
     unread = view if known else Seen(Record())
     if member.remote and key in member.patched and key not in member.received:
-        unread = swarm.choose([unread, Seen(member.patched[key])])  # that stands in for a view
+        # The member has no replica, so the base may be the version that its last patch created.
+        unread = swarm.choose([unread, Seen(member.patched[key])])
     base = member.received.get(key, unread)
     overwrites = [one for one in member.queued(key) if one.call["op"] in OVERWRITES]
     # A queued put or deletion of a key that was never received is based on the view.
