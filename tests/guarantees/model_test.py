@@ -39,6 +39,8 @@ class AllowedResultsTest(program.Case):
             target = {"keys": [key]} if op == "sync" else {"key": key}
             if op == "report":
                 target = {"values": {key: arguments["value"]}}
+            if op.startswith("claim"):
+                target = {"pattern": key}
             step = Step(number, actor, ({"op": op, **target, **arguments},))
             self.assertTrue(is_possible(setup, swarms[0], step), step)
             swarms = [after for before in swarms
@@ -143,6 +145,15 @@ class AllowedResultsTest(program.Case):
                          [{"a": 5}])
         self.assertEqual(self.results("merge", *reports[0], edit, *reports[1], *reports[2]),
                          [{"a": 2}])
+
+    def test_an_edit_ends_the_vote_of_a_report_that_a_claim_has_blocked(self):
+        oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
+        sync = "eve", "sync", {"keys": ["app/*"]}  # a round over a glob never decides early
+        blocked = ("eve", "claim", {}), ("ada", "report", oak), ("bob", "report", oak), sync
+        release = "eve", "claim_release", {}
+        self.assertEqual(self.results("quorum", *blocked, release, sync), [oak["value"]])
+        self.assertEqual(self.results("quorum", *blocked, ("eve", "put", barn), release, sync),
+                         [barn["value"]])
 
     def test_a_waiting_round_ignores_replaced_offers(self):
         oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}

@@ -247,7 +247,8 @@ def decide(swarm, call, key, offers):
             swarm.history[key][-1] = record
         if decision.outcomes == ("parked",):
             swarm.parked.add(key)
-    if not (claimed and changed):
+    # A report has been counted in a vote even if a claim prevents the commit.
+    if not (claimed and changed) or kind_of(key).strategies[0] == "quorum":
         for offer in (*offers, *superseded):
             if offer.is_report and offer.member in given and offer not in decision.invalid:
                 repeats.note_report(swarm, call, key, given[offer.member], offer, repeats.fate(
