@@ -178,6 +178,37 @@ scenario("a run fails if another overtakes it, unless both are forks", async ({ 
   await assert.rejects(run(root, CONFIG), isExplained);
 });
 
+scenario("an update that a run has overtaken fails and can be repeated", async ({ open }) => {
+  const [other, outside] = [oneStep(open()), AsyncResource.bind((work) => work())];
+  const messages = async () => (await other.getState(CONFIG)).values.messages;
+  const [meanwhile, kept] = [[], []];
+  // An update calls it between its read and its writes.
+  async function route() {
+    for (const word of meanwhile.splice(0))
+      await outside(() => other.invoke({ messages: [word] }, CONFIG));
+    return END;
+  }
+  const builder = new StateGraph(State).addNode("node", () => ({})).addEdge(START, "node");
+  const graph = builder.addConditionalEdges("node", route).compile({ checkpointer: open() });
+  const update = (config) => graph.updateState(config, { messages: ["update"] }, "node");
+
+  // On a new thread, and on one that exists.
+  for (const word of "ab") {
+    meanwhile.push(word);
+    await assert.rejects(update(CONFIG), { name: "Conflict", message: /another run.*hold/ });
+    for await (const { pendingWrites } of open().list(CONFIG))
+      assert.doesNotMatch(JSON.stringify(pendingWrites), /update/);
+    kept.push(word);
+    assert.deepEqual(await messages(), kept);
+  }
+  const older = (await graph.getState(CONFIG)).config;
+  await other.invoke({ messages: ["c"] }, CONFIG);
+  await update(CONFIG);
+  assert.deepEqual(await messages(), ["a", "b", "c", "update"]);
+  await update(older);
+  assert.deepEqual(await messages(), ["a", "b", "update"]);
+});
+
 scenario(
   "runs that hold the thread lose no message, also with one token",
   async ({ open, server }) => {

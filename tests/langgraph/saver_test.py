@@ -301,6 +301,37 @@ class ConcurrentRunsTest(SaverCase):
         self.assertEqual(self.messages(), ["root", "b"])
         self.assertRaises(waggle.Conflict, run, root, CONFIG)
 
+    def test_an_update_that_a_run_has_overtaken_fails_and_can_be_repeated(self) -> None:
+        def route(state: State) -> str:  # an update calls it between its read and its writes
+            if meanwhile:
+                self.elsewhere(self.say, meanwhile.pop())
+            return END
+
+        def blocking(config: Any) -> None:
+            graph.update_state(config, {"messages": ["update"]}, "node")
+
+        def with_asyncio(config: Any) -> None:
+            asyncio.run(graph.aupdate_state(config, {"messages": ["update"]}, "node"))
+
+        builder = StateGraph(State).add_node("node", lambda state: {}).add_edge(START, "node")
+        graph = builder.add_conditional_edges("node", route).compile(self.saver)
+        for update in blocking, with_asyncio:
+            self.saver.delete_thread("t")
+            kept = []
+            for word in "ab":  # on a new thread, and on one that exists
+                meanwhile = [word]
+                self.assertRaisesRegex(waggle.Conflict, "another run.*hold", update, CONFIG)
+                self.assertNotIn("update", [value[0] for one in self.saver.list(CONFIG)
+                                            for _, _, value in one.pending_writes if value])
+                kept.append(word)
+                self.assertEqual(self.messages(), kept)
+            older = graph.get_state(CONFIG).config
+            self.say("c")
+            update(CONFIG)
+            self.assertEqual(self.messages(), ["a", "b", "c", "update"])
+            update(older)
+            self.assertEqual(self.messages(), ["a", "b", "update"])
+
     def test_reads_and_sweeps_do_not_overtake_a_run(self) -> None:
         def node(state: State) -> State:
             self.elsewhere(self.messages)

@@ -17,7 +17,7 @@ import weakref
 from collections.abc import AsyncIterator, Iterator, Mapping
 from concurrent.futures import Future
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import FrameType
 from typing import Any, TypeAlias
 
@@ -187,12 +187,16 @@ class HeldThread:
 
 @dataclass(eq=False)
 class Run:
-    """What the writes of one run of a graph share. Any other call is a run of its own."""
+    """What the writes of one run of a graph share. So do those of an update.
+
+    Any other call is a run of its own.
+    """
 
     scope: Scope
     token: int | None
     held: HeldThread | None  # None also if the token is from another saver's `config`
     namespace: str | None = None  # None if it is not a graph's run
+    is_update: bool = False  # a step of update_state()
     failure: Exception | None = None
     saved: str = ""  # the id of its latest checkpoint
     early: set[str] = field(default_factory=set)  # later ids, whose pending writes came first
@@ -250,6 +254,12 @@ class Holds:
         if held and not held._ended.is_set():
             return Run(scope, held.token, held)
         return Run(scope, None, None)
+
+    def bind_update(self, key: str, config: Mapping[str, Any]) -> None:
+        """An update has a private copy of its config too, but only the stack tells it apart."""
+        if any(frame.f_code.co_name.endswith("perform_superstep")
+               and frame.f_locals.get("config") is config for frame in _callers()):
+            config["configurable"][_RUN_KEY] = replace(self.run_of(key, config), is_update=True)
 
     def bind_run(self, key: str, config: Mapping[str, Any]) -> None:
         """Puts a new Run into the config of a run that is starting. A subgraph keeps the token.

@@ -36,7 +36,7 @@ class Journal:
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
         self.writer = uuid.uuid4().hex  # each commit names it in the thread's key
-        self._start: int | None = None  # that key's version; None if it is not a graph's run
+        self._start: int | None = None  # that key's version; None outside a run or an update
 
     def begin(self, thread: "Thread", is_fork: bool) -> None:
         """Call it before the first read. Forks are meant to diverge, so they are one writer."""

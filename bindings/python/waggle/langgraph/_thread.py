@@ -216,8 +216,8 @@ class Thread:
         run, writer = self._run_of(self.key), str(stored[0].get("value")).partition(":")[0]
         if version and run.journal.is_overtaken(version, writer):
             run.failure = Conflict(  # write() does not retry a run that has failed
-                f"thread '{self.name}' was written by another run or an update during this run; "
-                "run it again, and use hold() to make runs take turns")
+                f"thread '{self.name}' was written by another run or an update meanwhile; "
+                "try again, and use hold() to make runs take turns")
             raise run.failure
         if self.ttl:
             self._free_expired()

@@ -103,15 +103,17 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                         for name, value in loaded.channels.items()}))
             return self._tuple(found, loaded)
 
-        self._holds.bind_run(self._thread(config).key, config)
+        thread = self._thread(config)
+        self._holds.bind_update(thread.key, config)
+        self._holds.bind_run(thread.key, config)
         run = self._run(config)
-        if run.namespace == "":
-            run.journal.begin(self._thread(config), is_fork=bool(get_checkpoint_id(config)))
+        if run.namespace == "" or run.is_update:
+            run.journal.begin(thread, is_fork=bool(get_checkpoint_id(config)))
         result = self._read(config, read)
         # A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
         if not result and run.namespace and (config["configurable"].get("__pregel_resuming")
                                              or ":" not in run.namespace):
-            run.journal.check_never_lost(self._thread(config))
+            run.journal.check_never_lost(thread)
         return result
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]
@@ -263,6 +265,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             raise failure
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        self._holds.bind_update(self._thread(config).key, config)
         self._run(config).watch_caller()
         return await asyncio.to_thread(self.get_tuple, config)
 

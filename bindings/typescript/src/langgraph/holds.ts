@@ -66,7 +66,7 @@ class Block {
   }
 }
 
-/** What the writes of one run of a graph share. Any other call is a run of its own. */
+/** What the writes of one run of a graph, or of one update, share. Any other call is a run of its own. */
 export class Run {
   /** The id of its latest checkpoint. */
   saved = "";
@@ -74,6 +74,8 @@ export class Run {
   early = new Set<string>();
   /** Of its first failed save. */
   failure: unknown;
+  /** A step of updateState(). */
+  isUpdate = false;
 
   constructor(
     readonly scope: string,
@@ -113,10 +115,21 @@ export class Run {
 const blocks = new AsyncLocalStorage<ReadonlyMap<string, Block>>();
 // LangGraph copies a symbol from config to config, and JSON leaves it out.
 const RUN = Symbol("waggle run");
+const UPDATE = Symbol("waggle update");
 
 /** The `configurable` of a run's private copy of a config, which alone has a stream writer. */
 function runSettings(config?: RunnableConfig): { [RUN]?: Run } | undefined {
   return typeof Object(config).writer === "function" ? config!.configurable : undefined;
+}
+
+/** An update reads with its caller's own config, so only the stack tells it apart. */
+export function isUpdating(): boolean {
+  return /\bbulkUpdateState\b/.test(`${new Error().stack}`); // minifiers keep a method's name
+}
+
+/** A copy of the config that brings the run to an update's writes. */
+export function withUpdate(config: RunnableConfig, run: Run): RunnableConfig {
+  return { ...config, configurable: { ...config.configurable, [UPDATE]: run } };
 }
 
 export class Holds {
@@ -130,7 +143,8 @@ export class Holds {
 
   /** The run with that config, or else one in the hold() that this code runs in. */
   runOf(key: string, config?: RunnableConfig): Run {
-    const [scope, run] = [this.scope(key), runSettings(config)?.[RUN]];
+    const scope = this.scope(key);
+    const run: Run | undefined = runSettings(config)?.[RUN] ?? Object(config?.configurable)[UPDATE];
     if (run?.scope === scope) return run;
     const block = blocks.getStore()?.get(scope);
     return new Run(scope, block?.ended.signal.aborted ? undefined : block);

@@ -29,7 +29,7 @@ interface Entry {
 export class Journal {
   /** Each commit names it in the thread's key. */
   writer: string = randomUUID();
-  /** That key's version; undefined if it is not a graph's run. */
+  /** That key's version; undefined outside a run or an update. */
   private start: number | undefined;
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];

@@ -27,6 +27,7 @@ import { putWrites, readWrites, sortedKeys, type Write } from "./checkpoints.js"
 import { DamagedCheckpoint, type Typed } from "./chunks.js";
 import { Connection } from "./connection.js";
 import { type HeldThread, Holds, type Run, type ThreadHoldOptions } from "./holds.js";
+import { isUpdating, withUpdate } from "./holds.js";
 import { compareText, keyName, textOf } from "./keys.js";
 import { keepAll, keepLatest, prune } from "./pruning.js";
 import type { CheckpointHead, Version } from "./records.js";
@@ -114,12 +115,16 @@ export class WaggleSaver extends BaseCheckpointSaver {
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
     this.holds.bindRun(this.thread(config).key, config);
-    const { journal, namespace } = this.holds.runOf(this.thread(config).key, config);
-    if (namespace === "") await journal.begin(this.thread(config), !!getCheckpointId(config));
+    const run = this.holds.runOf(this.thread(config).key, config);
+    const { journal, namespace } = run;
+    run.isUpdate = namespace === undefined && isUpdating();
+    if (namespace === "" || run.isUpdate)
+      await journal.begin(this.thread(config), !!getCheckpointId(config));
     const result = await this.read(config, async (found) => {
       const loaded = await found.load();
       if (loaded) journal.addLoaded(found.record, loaded);
       const tuple = loaded && (await this.tuple(found, loaded));
+      if (tuple && run.isUpdate) tuple.config = withUpdate(tuple.config, run);
       if (tuple) this.returned.set(tuple.config, found);
       return tuple;
     });
@@ -205,6 +210,14 @@ export class WaggleSaver extends BaseCheckpointSaver {
       run: runId ? String(runId) : null,
       deltas: Object.keys(deltas ?? {}),
     };
+    // An update that found no checkpoint got no config to carry its run, so it begins again here.
+    if (!head.parent && metadata?.source !== "fork" && isUpdating()) {
+      const thread = this.thread(config);
+      const run = this.holds.runOf(thread.key, config);
+      await run.journal.begin(thread, false);
+      if (await this.read(config, async () => true)) thread.refuseOvertaken(run);
+      config = withUpdate(config, run);
+    }
     const versions = { ...checkpoint.channel_versions };
     const serialized = new Map<string, Typed | Promise<Typed>>();
     const serialize = async (channel: string) => {

@@ -162,6 +162,15 @@ export class Thread {
     return (known.lastWrite = known.lastWrite.then(write, write));
   }
 
+  /** write() does not retry a run that has failed. */
+  refuseOvertaken(run: Run): never {
+    run.failure = new Conflict(
+      `thread '${this.name}' was written by another run or an update meanwhile; try again, and ` +
+        "use hold() to make runs take turns",
+    );
+    throw run.failure;
+  }
+
   /** The first commit ends the thread. The rest only frees its keys. */
   async delete(): Promise<void> {
     // A run would restore an expired thread, so an empty one is deleted in its place.
@@ -249,14 +258,7 @@ export class Thread {
     const run = this.runOf(this.key);
     let [version = 0, generation] = stored.map(versionOf);
     let [writer] = String(stored[0]!.value).split(":");
-    if (version && run.journal.isOvertaken(version, writer)) {
-      // write() does not retry a run that has failed.
-      run.failure = new Conflict(
-        `thread '${this.name}' was written by another run or an update during this run; run it ` +
-          "again, and use hold() to make runs take turns",
-      );
-      throw run.failure;
-    }
+    if (version && run.journal.isOvertaken(version, writer)) this.refuseOvertaken(run);
     if (this.ttl) await this.freeExpired();
     if (!version || !generation) {
       const entries = [this.touch(version)];
