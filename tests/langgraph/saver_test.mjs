@@ -7,7 +7,7 @@ import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import test from "node:test";
+import test, { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { AIMessage } from "@langchain/core/messages";
@@ -207,6 +207,21 @@ scenario("an update that a run has overtaken fails and can be repeated", async (
   assert.deepEqual(await messages(), ["a", "b", "c", "update"]);
   await update(older);
   assert.deepEqual(await messages(), ["a", "b", "update"]);
+});
+
+scenario("a process whose clock is behind the thread is refused", async ({ open }) => {
+  const [graph, words] = [oneStep(open()), { messages: ["lost"] }];
+  await graph.invoke({ messages: ["root"] }, CONFIG);
+  const [root, now] = [(await graph.getState(CONFIG)).config, Date.now];
+  const fastClock = mock.method(Date, "now", () => now() + 86_400_000);
+  await graph.invoke({ messages: ["ahead"] }, CONFIG).finally(() => fastClock.mock.restore());
+  const refusal = { name: "Rejected", message: /clock/ };
+  for (const config of [CONFIG, root]) {
+    for (const durability of ["sync", "async", "exit"])
+      await assert.rejects(graph.invoke(words, { ...config, durability }), refusal);
+    await assert.rejects(graph.updateState(config, words), refusal);
+  }
+  assert.deepEqual((await graph.getState(CONFIG)).values.messages, ["root", "ahead"]);
 });
 
 scenario(

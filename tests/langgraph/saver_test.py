@@ -332,6 +332,19 @@ class ConcurrentRunsTest(SaverCase):
             update(older)
             self.assertEqual(self.messages(), ["a", "b", "update"])
 
+    def test_a_process_whose_clock_is_behind_the_thread_is_refused(self) -> None:
+        graph, words = one_step(self.saver), {"messages": ["lost"]}
+        self.say("root")
+        root = graph.get_state(CONFIG).config
+        with mock.patch("langgraph.checkpoint.base.id._last_v6_timestamp", 2**59):  # in 3409
+            self.say("ahead")
+        for config in CONFIG, root:
+            for durability in "sync", "async", "exit":
+                self.assertRaisesRegex(waggle.Rejected, "clock", graph.invoke, words, config,
+                                       durability=durability)
+            self.assertRaisesRegex(waggle.Rejected, "clock", graph.update_state, config, words)
+        self.assertEqual(self.messages(), ["root", "ahead"])
+
     def test_reads_and_sweeps_do_not_overtake_a_run(self) -> None:
         def node(state: State) -> State:
             self.elsewhere(self.messages)

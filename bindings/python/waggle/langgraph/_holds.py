@@ -198,6 +198,7 @@ class Run:
     namespace: str | None = None  # None if it is not a graph's run
     is_update: bool = False  # a step of update_state()
     failure: Exception | None = None
+    newest: str = ""  # for a fork, the key of the thread's latest checkpoint when it started
     saved: str = ""  # the id of its latest checkpoint
     early: set[str] = field(default_factory=set)  # later ids, whose pending writes came first
     journal: Journal = field(default_factory=Journal)  # shared with its subgraphs

@@ -109,6 +109,9 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         run = self._run(config)
         if run.namespace == "" or run.is_update:
             run.journal.begin(thread, is_fork=bool(get_checkpoint_id(config)))
+            if get_checkpoint_id(config):
+                keys = _checkpoints.newest_keys(thread, _namespace(config), None, page=1)
+                run.newest = next(iter(keys), "")
         result = self._read(config, read)
         # A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
         if not result and run.namespace and (config["configurable"].get("__pregel_resuming")
@@ -156,6 +159,11 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 "run": run_id and str(run_id),
                 "deltas": [*(merged.get("counters_since_delta_snapshot") or ())]}
         with self._saving(config) as (thread, run):
+            key_of = partial(thread.checkpoint_key, head["namespace"])
+            if ((run.namespace == head["namespace"] or run.is_update)
+                    and key_of(head["id"]) < max(key_of(head["parent"] or ""), run.newest)):
+                raise Rejected(f"thread '{thread.name}' has a checkpoint from a later time than "
+                               "this machine's clock; synchronize the clocks of its writers")
             serialized: Values = {
                 key: value for key, value in run.journal.values(head["parent"]).items()
                 if key[0] in values and key[0] not in new_versions}

@@ -68,6 +68,8 @@ class Block {
 
 /** What the writes of one run of a graph, or of one update, share. Any other call is a run of its own. */
 export class Run {
+  /** For a fork, the key of the thread's latest checkpoint when it started. */
+  newest = "";
   /** The id of its latest checkpoint. */
   saved = "";
   /** Later ids, whose pending writes came first. */

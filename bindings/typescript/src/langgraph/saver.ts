@@ -118,8 +118,12 @@ export class WaggleSaver extends BaseCheckpointSaver {
     const run = this.holds.runOf(this.thread(config).key, config);
     const { journal, namespace } = run;
     run.isUpdate = namespace === undefined && isUpdating();
-    if (namespace === "" || run.isUpdate)
-      await journal.begin(this.thread(config), !!getCheckpointId(config));
+    if (namespace === "" || run.isUpdate) {
+      const [thread, isFork] = [this.thread(config), !!getCheckpointId(config)];
+      await journal.begin(thread, isFork);
+      const keys = newestKeys(thread, namespaceOf(config), undefined, 1);
+      if (isFork) run.newest = (await keys[Symbol.asyncIterator]().next()).value ?? "";
+    }
     const result = await this.read(config, async (found) => {
       const loaded = await found.load();
       if (loaded) journal.addLoaded(found.record, loaded);
@@ -226,6 +230,13 @@ export class WaggleSaver extends BaseCheckpointSaver {
       return serialized.get(channel);
     };
     await this.save(config, async (thread, run) => {
+      const keyOf = (id: string | null) => thread.checkpointKey(head.namespace, id ?? "");
+      const isBehind = keyOf(head.id) < keyOf(head.parent) || keyOf(head.id) < run.newest;
+      if (isBehind && (run.namespace === head.namespace || run.isUpdate))
+        throw new Rejected(
+          `thread '${thread.name}' has a checkpoint from a later time than this machine's clock; ` +
+            "synchronize the clocks of its writers",
+        );
       // The run goes on while this call waits, and may change the objects.
       const [dumped, dumpedMetadata] = await Promise.all([
         this.serde.dumpsTyped(rest),
