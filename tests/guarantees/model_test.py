@@ -155,6 +155,16 @@ class AllowedResultsTest(program.Case):
         self.assertEqual(self.results("quorum", *blocked, ("eve", "put", barn), release, sync),
                          [barn["value"]])
 
+    def test_a_lost_offer_is_not_the_ancestor_if_its_author_has_put_the_key_since(self):
+        start = [("eve", "put", {"value": {"a": 0, "b": 0}}), ("bob", "get", {}),
+                 ("bob", "offer", {"value": {"a": 1, "b": 0}}), ("bob", "get", {}),
+                 ("bob", "put", {"value": {"a": 0, "b": 1}}), ("eve", "get", {}),
+                 ("eve", "put", {"value": {"a": 7, "b": 1}}), ("eve", "sync", {})]
+        change = {"value": {"a": 0, "b": 2}}
+        for last in ("bob", "put", change), ("eve", "sync", {}):
+            self.assertEqual(self.results("merge-lww", *start, ("bob", "offer", change), last),
+                             [{"a": 7, "b": 2}])
+
     def test_a_waiting_round_ignores_replaced_offers(self):
         oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
         self.assertEqual(self.results(

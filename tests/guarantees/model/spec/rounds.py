@@ -292,7 +292,10 @@ def note_weighed(swarm, member, key, offer):
     current, strategy = swarm.current(key), kind_of(key).strategies[0]
     base = Seen(replace(current, value=offer.value))
     if strategy == "merge":
-        base = Seen(replace(current, value=Seen(base.record, offer.patches).base(of_put=True)[1]))
+        # A later put replaces the offer as what the member has received, unless the offer is taken.
+        later = tuple(one for one in offer.later_writes
+                      if one.call["op"] == "patch" or offer.value != current.value)
+        base = Seen(replace(current, value=Seen(base.record, later).base(of_put=True)[1]))
     repeated = offer.is_report and offer.base == member.weighed.get(key) and (
         offer.base.record.value == offer.value and key in member.bases)
     if repeated and swarm.ancestor(key, offer.base) is not None:

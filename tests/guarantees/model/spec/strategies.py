@@ -18,7 +18,7 @@ class Offer:
     since: tuple = ()  # of a report: the time of the round in which its value last changed,
     since_version: int = 0  # and the key's version then
     given: object = None  # of a report: what its handler said, if `value` is made from that
-    patches: tuple = ()  # those of its author that follow it and precede its round
+    later_writes: tuple = ()  # its author's puts and patches between it and its round
     run: int = 0  # the process that made it
     total: str = "saved"
     outvoted_at: int = None  # the version that beat it only with the votes of silent members

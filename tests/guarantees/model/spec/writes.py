@@ -142,8 +142,9 @@ def note_outcome(member, entry):
     if op == "patch" and entry.state == "committed":
         member.patched[key] = entry.record
     offer = member.offers.get(key)
-    if op == "patch" and entry.state == "committed" and offer and entry.stamp > offer.stamp:
-        member.offers[key] = replace(offer, patches=(*offer.patches, entry))
+    if offer and entry.stamp > offer.stamp and (
+            op == "put" or (op == "patch" and entry.state == "committed")):
+        member.offers[key] = replace(offer, later_writes=(*offer.later_writes, entry))
     if op == "patch" and entry.state == "committed" and knows_only_its_offer(member, key):
         member.bases[key] = patched(member.bases[key], entry)
     elif op == "patch" and entry.state == "committed" and key in member.bases and (
