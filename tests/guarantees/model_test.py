@@ -165,6 +165,12 @@ class AllowedResultsTest(program.Case):
             self.assertEqual(self.results("merge-lww", *start, ("bob", "offer", change), last),
                              [{"a": 7, "b": 2}])
 
+    def test_a_put_after_an_offer_does_not_conflict_with_its_writers_winning_offer(self):
+        self.assertEqual(self.results(
+            "vector", ("ada", "offer", {"value": {"a": 1}}), ("ada", "get", {}),
+            ("eve", "sync", {}), ("ada", "offer", {"value": {"a": 2}}),
+            ("ada", "put", {"value": {"a": 3}})), [{"a": 3}])
+
     def test_a_waiting_round_ignores_replaced_offers(self):
         oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
         self.assertEqual(self.results(

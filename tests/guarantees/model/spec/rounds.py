@@ -254,6 +254,8 @@ def decide(swarm, call, key, offers):
                 repeats.note_report(swarm, call, key, given[offer.member], offer, repeats.fate(
                     current, swarm.current(key), offer, ancestors.get(offer.member), decision,
                     superseded, usable))
+    if changed and not claimed:
+        note_winner(swarm, key, usable)
     stays = "no_quorum" in outcomes or (claimed and changed)
     for offer in (*offers, *superseded):
         member = roster.get(offer.member)
@@ -275,6 +277,22 @@ def decide(swarm, call, key, offers):
         if offer in weighed and not stays and not (tied and swarm.choose([False, True])):
             note_weighed(swarm, member, key, offer)
     return outcomes
+
+
+def note_winner(swarm, key, offers):
+    """The coordinator records one winner among equal offers.
+
+    If the winner has read the key since its offer, the new version counts as received only for a
+    put or deletion that follows another offer.
+    """
+    current, kind = swarm.current(key), kind_of(key)
+    equal = [one for one in offers if one.value == current.value]
+    if kind.type != "register" or all(key in swarm.members[one.member].unread for one in equal):
+        return
+    winner = swarm.choose(equal)
+    member = swarm.members[winner.member]
+    if key not in member.unread and not (kind.strategies[0] == "merge" and winner.later_writes):
+        member.won[key] = current.version
 
 
 def note_taken(swarm, member, key, offer, is_sole_winner):

@@ -36,6 +36,7 @@ class Member:
     weighed: dict = field(default_factory=dict)  # the last offer that a round has merged from
     unread: set = field(default_factory=set)  # keys that it has not read since offering them
     taken: dict = field(default_factory=dict)  # the version that such an offer has become
+    won: dict = field(default_factory=dict)  # the version that an offer won after a later read
     edited: set = field(default_factory=set)  # keys that it has patched since offering them
     reading: set = field(default_factory=set)  # keys that leave `unread` once a read is confirmed
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them

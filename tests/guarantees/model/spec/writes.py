@@ -65,6 +65,8 @@ def make_entry(swarm, member, call):
         seen = swarm.choose([view, member.received[key]])
     entry = Entry(call, swarm.now, seen)
     entry.taken = member.taken.get(key, 0) if key in member.unread and "base" not in call else 0
+    if op in OVERWRITES and key in member.unread and "base" not in call:
+        entry.taken = max(entry.taken, member.won.get(key, 0))
     entry.recalled = member.earlier is not None and key not in member.received
     entry.hidden = is_conditional(call) or (
         op == "patch" and "if_unchanged" in call and any(one.hidden for one in view.own))
