@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import signal
 
 import program
 from interval_case import NEVER, IntervalCase
@@ -264,13 +265,16 @@ class QueuedWrites(IntervalCase):
             self.assertEqual(self.value(key), {"age": 1, "a": 1})
 
     def test_a_rebuilt_write_keeps_its_order_and_its_token(self):
-        self.serve("--memory", config=CONFIG)
+        server = self.serve("--memory", config=CONFIG)
         self.out("state", "append", "short", "hello world")
         ada = self.idle_agent("ada", *NEVER, "--flush-count", "999")
         ask(ada, "claim", pattern="short")
+        # Writes under a claim leave at once, and the first must not be refused before the last.
+        server.signal(signal.SIGSTOP)
         answers = self.in_process(ada, [
             call("insert", "short", at=0, text="Oh, "), call("erase", "short", at=4, count=6),
-            call("put", "other", value=1), call("append", "short", text="!")])
+            call("put", "other", value=1), call("append", "short", text="!")],
+            meanwhile=lambda: server.signal(signal.SIGCONT))
         self.assertEqual(codes(answers), ["rejected"] + ["committed"] * 3)
         revisions = [answer["revision"] for answer in answers[1:]]
         self.assertEqual(revisions, sorted(revisions))
