@@ -41,6 +41,7 @@ struct OfferedTotal {
   // The counter was deleted since, so the total is no part of its sum and no later process is
   // refused.
   static constexpr RunId kDeleted = UINT64_MAX;
+  [[nodiscard]] bool was_deleted() const { return refused == kDeleted; }
   friend bool operator==(const OfferedTotal&, const OfferedTotal&) = default;
 };
 

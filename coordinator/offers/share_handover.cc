@@ -29,7 +29,7 @@ bool repeats_deleted_share(const Record* current, const RoundInput& input) {
   if (current == nullptr || !current->merge_state || !input.is_report) return false;
   const MergeState& state = *current->merge_state;
   const auto share = state.shares.find({kRootPath, input.agent});
-  return share != state.shares.end() && share->second.refused == OfferedTotal::kDeleted &&
+  return share != state.shares.end() && share->second.was_deleted() &&
          (share->second.run == input.run || input.offer.hints.total != TotalKind::kSinceStart) &&
          parse_amount(input.offer.value.bytes) == state.share_of(kRootPath, input.agent);
 }
@@ -37,8 +37,8 @@ bool repeats_deleted_share(const Record* current, const RoundInput& input) {
 RecordPtr hand_over_shares(const Record* current, const std::vector<RoundInput>& answers) {
   if (current == nullptr || !current->merge_state) return nullptr;
   const MergeState::Shares& before = current->merge_state->shares;
-  const bool has_deleted = std::ranges::any_of(
-      before, [](const auto& one) { return one.second.refused == OfferedTotal::kDeleted; });
+  const bool has_deleted =
+      std::ranges::any_of(before, [](const auto& one) { return one.second.was_deleted(); });
   std::map<AgentId, RunId> runs;
   std::map<RunId, AgentId> agents;
   for (const RoundInput& input : answers) {
@@ -47,9 +47,7 @@ RecordPtr hand_over_shares(const Record* current, const std::vector<RoundInput>&
     const auto found = before.find({kRootPath, input.agent});
     const OfferedTotal share = found != before.end() ? found->second : OfferedTotal{};
     if (found != before.end() && share.run == input.run) continue;
-    if (!counts_anew &&
-        (share.refused != OfferedTotal::kDeleted || repeats_deleted_share(current, input)))
-      continue;
+    if (!counts_anew && (!share.was_deleted() || repeats_deleted_share(current, input))) continue;
     runs.emplace(input.agent, input.run);
     agents.emplace(input.run, input.agent);
   }

@@ -99,6 +99,7 @@ void Retention::purge_tombstones(std::uint64_t budget, Revision floor) {
     floor = std::max(floor, state.tombstone_version(others - budget - 1));
   }
   if (floor > state.floor()) step_.count("tombstones_forgotten", ledger_.raise_floor(floor, limit));
+  ledger_.forget_old_counters(budget);
 }
 
 // The commit stores the row anyway, and the process may not live until the next sweep.

@@ -359,6 +359,11 @@ void Ledger::forget_uncounted_tombstones(std::uint64_t count) {
   row_dirty_ = true;
 }
 
+void Ledger::forget_old_counters(std::uint64_t kept) {
+  std::vector<Row>& rows = ordered_rows();
+  for (const Key& key : state_.forget_old_counters(kept, rows)) history_.forget(key, rows);
+}
+
 void Ledger::compact_store(bool history) {
   if (!step_.options().has_log) return;
   ordered_rows().emplace_back(CompactRow{id(), history});

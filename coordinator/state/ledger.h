@@ -134,6 +134,8 @@ class Ledger {
   [[nodiscard]] std::uint64_t raise_floor(Revision floor, std::uint64_t limit);
   // Purges the oldest tombstones of uncounted keys, such as mail, without raising the floor.
   void forget_uncounted_tombstones(std::uint64_t count);
+  // Purges all but the newest tombstones of counters that have outlasted the floor.
+  void forget_old_counters(std::uint64_t kept);
   // Has the store give back the space of deleted data, and with `history` that of earlier versions.
   void compact_store(bool history);
   void forget_old_writers(bool include_members);

@@ -12,6 +12,13 @@
 #include "protocol/time_to_live.h"
 
 namespace waggle {
+namespace {
+
+bool has_shares(const Record& record) {
+  return record.merge_state && !record.merge_state->shares.empty();
+}
+
+}  // namespace
 
 SwarmState::SwarmState(SwarmRow row) : row_(std::move(row)) {}
 
@@ -48,7 +55,10 @@ void SwarmState::place(const Key& key, const Record& record) {
   digest_ += digest_part(key, record);
   bytes_ += wire_size(key, record);
   for (const Stub& stub : stubs_in(key.value(), register_in(&record))) detached_bytes_ += stub.size;
-  if (!record.live()) tombstones_.emplace_hint(tombstones_.end(), record.version, key);
+  if (!record.live()) {
+    auto& index = record.version <= row_.floor && has_shares(record) ? old_counters_ : tombstones_;
+    index.emplace_hint(index.end(), record.version, key);
+  }
   if (!record.live() && !is_counted_key(key.value()))
     uncounted_tombstones_.emplace_hint(uncounted_tombstones_.end(), record.version, key);
   if (owned_) note_owner(key, record, true);
@@ -61,7 +71,8 @@ void SwarmState::displace(const Key& key, const Record& record) {
   for (const Stub& stub : stubs_in(key.value(), register_in(&record))) detached_bytes_ -= stub.size;
   if (owned_) note_owner(key, record, false);
   if (const std::optional<End> end = end_of(key, record)) ends_.erase(*end);
-  if (!record.live()) tombstones_.erase({record.version, key});
+  if (!record.live() && tombstones_.erase({record.version, key}) == 0)
+    old_counters_.erase({record.version, key});
   if (!record.live() && !is_counted_key(key.value()))
     uncounted_tombstones_.erase({record.version, key});
 }
@@ -145,6 +156,7 @@ void SwarmState::clear(Hlc hlc, const std::function<void(const Key&, const Recor
   // At once: key by key it takes several times as long, and nobody is served meanwhile.
   tombstones_.clear();
   uncounted_tombstones_.clear();
+  old_counters_.clear();
   records_ = {};
   ends_.clear();
   if (owned_) owned_->clear();
@@ -165,11 +177,13 @@ std::vector<Key> SwarmState::raise_floor(Revision floor, std::uint64_t most,
     // Never between the tombstones of one commit, so a floor is a revision whose deletions are all
     // forgotten or all kept.
     if (forgotten.size() >= most && row_.floor != version) return forgotten;
-    forgotten.push_back(tombstones_.begin()->second);
-    const RecordPtr tombstone = find(forgotten.back());
+    const RecordPtr tombstone = find(tombstones_.begin()->second);
     row_.floor_hlc = std::max({row_.floor_hlc, tombstone->hlc, tombstone->stamp()});
-    forget(forgotten.back(), rows);
     row_.floor = std::max(row_.floor, version);
+    if (has_shares(*tombstone))
+      old_counters_.insert(tombstones_.extract(tombstones_.begin()));
+    else
+      forget(forgotten.emplace_back(tombstones_.begin()->second), rows);
   }
   row_.floor = std::max(row_.floor, floor);
   return forgotten;
@@ -183,6 +197,13 @@ std::vector<Key> SwarmState::forget_uncounted_tombstones(std::uint64_t count,
     forgotten.push_back(uncounted_tombstones_.begin()->second);
     forget(forgotten.back(), rows);
   }
+  return forgotten;
+}
+
+std::vector<Key> SwarmState::forget_old_counters(std::uint64_t kept, std::vector<Row>& rows) {
+  std::vector<Key> forgotten;
+  while (old_counters_.size() > kept)
+    forget(forgotten.emplace_back(old_counters_.begin()->second), rows);
   return forgotten;
 }
 
@@ -304,10 +325,11 @@ void SwarmState::check_invariants() const {
     WAGGLE_CHECK(record->version <= row_.head, "a record above the head");
     if (!record->live()) {
       ++dead;
-      WAGGLE_CHECK(record->version > row_.floor, "a tombstone at or below the floor");
+      WAGGLE_CHECK(record->version > row_.floor || old_counters_.contains({record->version, key}),
+                   "a tombstone at or below the floor");
     }
   }
-  WAGGLE_CHECK(dead == tombstones_.size());
+  WAGGLE_CHECK(dead == tombstones_.size() + old_counters_.size());
   WAGGLE_CHECK(digest == digest_ && bytes == bytes_, "derived sums are wrong");
   WAGGLE_CHECK(row_.floor <= row_.head);
   std::set<End> ends;

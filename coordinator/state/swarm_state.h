@@ -6,8 +6,8 @@
 //   records   key -> newest record, tombstones included
 //   floor     the oldest revision from which a delta can be served
 //
-// Invariants: the digest is the sum of digest_part over the live records; no tombstone is at or
-// below the floor.
+// Invariants: the digest is the sum of digest_part over the live records. A tombstone is at or
+// below the floor only if it holds a counter's shares, which tell old work from new.
 
 #include <cstdint>
 #include <functional>
@@ -46,7 +46,10 @@ class SwarmState {
   [[nodiscard]] Revision head() const { return row_.head; }
   [[nodiscard]] Revision floor() const { return row_.floor; }
   [[nodiscard]] const Hash128& digest() const { return digest_; }
-  [[nodiscard]] std::uint64_t live_keys() const { return records_.size() - tombstones_.size(); }
+  [[nodiscard]] std::uint64_t live_keys() const {
+    return records_.size() - tombstones_.size() - old_counters_.size();
+  }
+  // Those above the floor.
   [[nodiscard]] std::uint64_t tombstones() const { return tombstones_.size(); }
   // Those of them whose keyspace is not counted, such as mail.
   [[nodiscard]] std::uint64_t uncounted_tombstones() const { return uncounted_tombstones_.size(); }
@@ -96,6 +99,8 @@ class SwarmState {
   // Forgets the oldest uncounted tombstones and returns their keys. No delta includes them, so the
   // floor stays where it is. REQUIRES: count <= uncounted_tombstones().
   std::vector<Key> forget_uncounted_tombstones(std::uint64_t count, std::vector<Row>& rows);
+  // Forgets the oldest tombstones at or below the floor until `kept` are left. Returns their keys.
+  std::vector<Key> forget_old_counters(std::uint64_t kept, std::vector<Row>& rows);
   // The version of the last of the oldest tombstones that were all committed before that time, of
   // at most `most`; 0: none.
   [[nodiscard]] Revision newest_tombstone_before(std::int64_t wall_millis, std::size_t most) const;
@@ -158,6 +163,7 @@ class SwarmState {
   RecordTable records_;
   std::set<std::pair<Revision, Key>> tombstones_;
   std::set<std::pair<Revision, Key>> uncounted_tombstones_;  // a subset
+  std::set<std::pair<Revision, Key>> old_counters_;          // the tombstones up to the floor
   std::optional<std::map<AgentId, std::uint64_t>> owned_;
   const Policies* mortality_ = nullptr;  // null: no policy has a time to live
   std::set<End> ends_;

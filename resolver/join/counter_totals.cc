@@ -50,8 +50,8 @@ TotalEffect effect_of_total(const RoundInput& input, const OfferedTotal* share, 
   if (kind == TotalKind::kSinceStart) return is_own ? TotalEffect::kReplaces : TotalEffect::kAdds;
   if (is_own) return TotalEffect::kReplaces;
   if (input.assigned_name) return TotalEffect::kNameless;
-  const bool is_new = kind == TotalKind::kSaved && input.run != 0 && share != nullptr &&
-                      share->refused != OfferedTotal::kDeleted;
+  const bool is_new =
+      kind == TotalKind::kSaved && input.run != 0 && share != nullptr && !share->was_deleted();
   // A count from 0 soon passes the share, so the refusal must last.
   return is_new && (is_lower || share->refused == input.run) ? TotalEffect::kAmbiguous
                                                              : TotalEffect::kReplaces;
