@@ -1,8 +1,9 @@
 #pragma once
 
-// Each agent's last report for a key that a round has weighed, and its offer that still stands
-// after a vote. That tells a round whether one is new, whatever its agent remembers. Only hashes
-// are kept, so a note outlasts the deletion or purge of its key.
+// Each agent's last report for a key that a round has weighed. Its last offer is noted too if a
+// vote left it undecided, or under `vector` if the agent has not read the key. That tells a round
+// what is new, whatever the agent remembers. Only hashes are kept, so a note outlasts its key's
+// purge.
 
 #include <cstdint>
 #include <unordered_map>
@@ -45,7 +46,7 @@ class LastOffers final : public SwarmService {
   // True once a missing note may have been evicted.
   [[nodiscard]] bool has_forgotten() const { return notes_.contains(kEvicted); }
   void put(const Hash128& id, const LastOffer& last);
-  // For an offer that stands after a vote. Its note changes only when it is first outvoted.
+  // For an offer that a vote left undecided. Its note changes only when it is first outvoted.
   void put_standing(const Hash128& id, const LastOffer& last);
   void erase(const Hash128& id);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "coordinator/offers/share_handover.h"
+#include "protocol/detached.h"
 #include "protocol/instance.h"
 
 namespace waggle {
@@ -55,8 +56,7 @@ bool is_edit(const Record& record) {
 }
 
 bool differs(const RoundQuestion& question, const RoundInput& input) {
-  const Register* const current = register_in(question.present);
-  return current == nullptr || *current != input.offer.value;
+  return !holds_register(question.present, input.offer.value);
 }
 
 // An amendment decides again as its round did, which had no note of this answer.
@@ -99,6 +99,15 @@ void count_as_seen(const RoundQuestion& question, const LastOffer& last, Offer& 
   basis.source = OfferBasis::Source::kReceived;
 }
 
+// The later of the agent's last report and its last offer, of which `last` is one. Both may be
+// null.
+const LastOffer* last_answer(const RepeatContext& context, const RoundInput& input,
+                             const LastOffer* last) {
+  const LastOffer* const other =
+      note_before(context, LastOffers::id_of(context.key, input.agent, !input.is_report));
+  return other != nullptr && (last == nullptr || other->seen > last->seen) ? other : last;
+}
+
 bool abstains(const RoundQuestion& question, const RoundInput& input, const TrackedOffer& one) {
   const LastOffer& last = *one.repeats;
   const Record* const present = question.present;
@@ -119,8 +128,11 @@ std::vector<TrackedOffer> recognize_repeats(const RepeatContext& context, RoundQ
     const ValueType type = type_for(question, input.offer);
     const bool is_vote =
         question.policy->strategy == Strategy::kQuorum && type == ValueType::kRegister;
+    const bool is_unread = question.policy->strategy == Strategy::kVector &&
+                           type == ValueType::kRegister &&
+                           input.offer.basis.source == OfferBasis::Source::kReplica;
     // While a counter exists, its shares say which totals are new.
-    if (input.kind != AnswerKind::kOffer || !(input.is_report || is_vote) ||
+    if (input.kind != AnswerKind::kOffer || !(input.is_report || is_vote || is_unread) ||
         (is_counter(type) && is_live(question.present)))
       continue;
     TrackedOffer one{i, LastOffers::id_of(context.key, input.agent, input.is_report),
@@ -138,9 +150,11 @@ std::vector<TrackedOffer> recognize_repeats(const RepeatContext& context, RoundQ
     // A report with a base is an ordinary offer.
     if (input.is_report && input.offer.basis.source == OfferBasis::Source::kExplicit) continue;
     input.repeats = one.repeats.has_value();
+    if (const LastOffer* const seen = is_unread ? last_answer(context, input, last) : last;
+        seen != nullptr && !one.repeats && (input.is_report || is_unread))
+      count_as_seen(question, *seen, input.offer);
     if (!input.is_report) continue;
     input.follows_report = last != nullptr;
-    if (last != nullptr && !one.repeats) count_as_seen(question, *last, input.offer);
     input.lacks_previous = last == nullptr && context.notes.has_forgotten() &&
                            context.notes.find(one.id) == nullptr && question.present != nullptr &&
                            differs(question, input) && !one.repeats &&

@@ -7,6 +7,7 @@
 //    counting, until somebody edits the key.
 //  - A member with an assigned name may have made its report under another name.
 //  - An agent whose report lost has seen the value that won.
+//  - Under `vector`, an agent that never reads the key has seen it as of its last report or offer.
 //  - An offer that lost a vote only to members without an offer stands until the key is written.
 
 #include <cstddef>

@@ -96,7 +96,7 @@ void RoundService::amend_round(DecidedRound& decided) {
       for (const RoundInput& input : weighed.inputs) left.merged.try_emplace(input.agent, input);
     swarm.committer.remember_offers(settlement, weighed);
   }
-  note_answers(
+  note_last_offers(
       {step_, swarm.ledger, swarm.last_offers, decided.round, settlement, /*is_amendment=*/true});
   OfferResults results(swarm, decided.round, settlement, OfferResults::Kind::kAmendment);
   for (const Settlement::Named& named : settlement.named) results.add(named);
@@ -331,7 +331,7 @@ bool RoundService::settle_slice(Round& round) {
   if (step_.writable()) {
     for (const Settlement::Weighed& weighed : settlement.weighed)
       swarm.committer.remember_offers(settlement, weighed);
-    note_answers(
+    note_last_offers(
         {step_, swarm.ledger, swarm.last_offers, round, settlement, /*is_amendment=*/false});
   }
   note_early_decision(swarm, round, settlement);

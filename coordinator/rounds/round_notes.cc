@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "coordinator/offers/offer_bases.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 namespace {
@@ -22,9 +23,8 @@ struct Weighing {
   [[nodiscard]] bool is_in(const std::vector<std::size_t>& indexes) const {
     return std::ranges::binary_search(indexes, offer.index);
   }
-  [[nodiscard]] bool took() const {
-    return register_in(current) != nullptr && *register_in(current) == given();
-  }
+  [[nodiscard]] bool took() const { return holds_register(current, given()); }
+  [[nodiscard]] bool is_undecided() const { return is_in(named.parked) || is_in(named.left_out); }
   // A vote that still counts has seen this version, which may only renew the time to live.
   [[nodiscard]] bool is_rewritten() const {
     return offer.is_vote && offer.repeats && !offer.abstains && current != nullptr &&
@@ -42,6 +42,11 @@ LastOffer new_note(const NoteContext& context, const Weighing& one, bool lost) {
 }
 
 void note_offer(const NoteContext& context, const Weighing& one) {
+  if (!one.offer.is_vote) {
+    if (!one.is_undecided())
+      context.notes.put_standing(one.offer.id, new_note(context, one, false));
+    return;
+  }
   const bool outvoted = one.named.by_silence && !one.took() && !one.refusal;
   if (one.offer.abstains || (one.named.decided && !outvoted))
     return context.notes.erase(one.offer.id);
@@ -94,7 +99,7 @@ void note_report(const NoteContext& context, const Weighing& one) {
   LastOffer note = new_note(context, one, one.refusal || !won);
   // The agent has learnt nothing from a report that was not decided, and one that was refused must
   // not count in a later vote.
-  if (one.is_in(named.parked) || one.is_in(named.left_out) || (one.refusal && one.offer.is_vote)) {
+  if (one.is_undecided() || (one.refusal && one.offer.is_vote)) {
     note.seen = before != nullptr ? before->seen : Revision();
     note.lost = before != nullptr && before->lost;
   }
@@ -107,7 +112,7 @@ void note_report(const NoteContext& context, const Weighing& one) {
 
 }  // namespace
 
-void note_answers(const NoteContext& context) {
+void note_last_offers(const NoteContext& context) {
   for (const Settlement::Named& named : context.settlement.named) {
     if (named.tracked.empty()) continue;
     const RecordPtr current = context.ledger.find(named.key);

@@ -1,7 +1,7 @@
 #pragma once
 
-// Notes the reports against which the next ones are compared, and the offers that keep standing
-// after a vote. coordinator/offers/repeats.h reads the notes.
+// Notes the reports and offers against which the next ones are compared.
+// coordinator/offers/repeats.h reads the notes.
 
 #include "coordinator/rounds/rounds.h"
 #include "coordinator/state/ledger.h"
@@ -19,6 +19,6 @@ struct NoteContext {
 };
 
 // Call it after the settlement is committed.
-void note_answers(const NoteContext& context);
+void note_last_offers(const NoteContext& context);
 
 }  // namespace waggle::coord

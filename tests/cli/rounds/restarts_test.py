@@ -101,9 +101,14 @@ class Counts(RestartCase):
             self.assertEqual(self.value("n"), expected)
         self.out("state", "rm", "n")
         self.sync("n")
-        self.out("compact")
+        self.out("state", "put", "other", "1")
+        self.out("compact", "--floor", self.out("state", "rm", "other").strip())
+        self.restart_coordinator(agents["ada"], agents["bob"])
         self.sync("n")
         self.expect(3, "state", "get", "n")
+        self.see("ada", "n", 9, crdt="counter", total="since_start")
+        self.sync("n")
+        self.assertEqual(self.value("n"), 3)
 
     def test_a_new_process_counts_whole_after_a_deletion(self):
         for total in 50, 3, 70:
@@ -223,6 +228,18 @@ class Reports(RestartCase):
                 self.see("robot", key, {"x": x})
                 self.sync(key)
                 self.assertEqual(self.value(key), {"x": expected}, (key, x))
+
+    def test_under_vector_an_agent_that_never_reads_loses_once_to_an_edit(self):
+        for name, options in ("ada", ()), ("bob", ("--subscribe", "other*")):
+            key, agent = f"vector/{name}", self.attached_agent(name, *options)
+            self.offer(agent, key, 1)
+            self.sync(key)
+            self.out("state", "put", key, "50", "--type", "json")
+            agent.ask(op="delta")
+            for value, expected in (2, 50), (3, 3), (4, 4):
+                self.offer(agent, key, value)
+                self.sync(key)
+                self.assertEqual(self.value(key), expected, (name, value))
 
     def test_a_changed_map_report_leaves_its_unchanged_fields_alone(self):
         self.reporter("robot")
