@@ -42,11 +42,8 @@ OfferHints with_implied_type(OfferHints hints) {
 Status check_offer(const Key& key, const Register& value, const OfferHints& hints) {
   if (Status valid = check_key(key.value()); !valid) return valid;
   if (Status valid = check_register(value.content, value.bytes); !valid) return valid;
-  using enum ValueType;
-  constexpr std::array kWithTotals = {kCounter, kGrowCounter, kResettableCounter, kBoundedCounter,
-                                      kMap};
-  if (hints.total != TotalKind::kSaved &&
-      std::ranges::count(kWithTotals, hints.crdt.value_or(kCounter)) == 0)
+  if (hints.total != TotalKind::kSaved && hints.crdt && !is_counter(*hints.crdt) &&
+      hints.crdt != ValueType::kMap)
     return failed(Code::kRejected,
                   "`total` applies only to a counter, or to the counters in a map");
   return check_clock(hints.clock);

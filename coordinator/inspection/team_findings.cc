@@ -79,17 +79,18 @@ std::string failure_reason(const Diagnosis& diagnosis, const FinishedRound& roun
 }
 
 // The voters of the keys without a quorum that are not connected.
-std::set<AgentId> missing_voters(const Diagnosis& diagnosis, const FinishedRound& round) {
-  const Members& members = diagnosis.context.swarm.members;
-  const std::vector<AgentId> roster = members.roster();
+std::set<AgentId> missing_voters(const Diagnosis& diagnosis, const FinishedRound& round,
+                                 const std::vector<AgentId>& roster,
+                                 const std::set<AgentId>& vanished) {
   std::set<AgentId> missing;
   for (const KeyAnswers& key : round.keys) {
     if (key.report.outcome != RoundOutcome::kNoQuorum) continue;
-    std::set<AgentId> absent = diagnosis.context.step.policy(key.report.key.value()).voters;
-    if (absent.empty()) absent = members.absent_voters(roster);
-    missing.merge(absent);
+    const std::set<AgentId>& named = diagnosis.context.step.policy(key.report.key.value()).voters;
+    const std::set<AgentId>& absent = named.empty() ? vanished : named;
+    missing.insert(absent.begin(), absent.end());
   }
-  for (const AgentId& member : roster) missing.erase(members.voter_of(member));
+  for (const AgentId& member : roster)
+    missing.erase(diagnosis.context.swarm.members.voter_of(member));
   return missing;
 }
 
@@ -102,9 +103,10 @@ void advise_on_failure(const Diagnosis& diagnosis, const FinishedRound& round, F
     return;
   }
   const Members& members = diagnosis.context.swarm.members;
-  const std::set<AgentId> vanished = members.absent_voters(members.roster());
+  const std::vector<AgentId> roster = members.roster();
+  const std::set<AgentId> vanished = members.absent_voters(roster);
   Things voters;
-  for (const AgentId& voter : missing_voters(diagnosis, round)) {
+  for (const AgentId& voter : missing_voters(diagnosis, round, roster, vanished)) {
     voters.add("agent", voter.value());
     if (vanished.contains(voter) && finding.commands.size() <= kRemovalsShown &&
         diagnosis.may(Act::kWrite, profile_key(voter).value()))
