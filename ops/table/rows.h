@@ -17,6 +17,7 @@ namespace waggle::cli {
 
 [[nodiscard]] std::vector<Operation> read_rows();
 [[nodiscard]] std::vector<Operation> write_rows();
+[[nodiscard]] std::vector<Operation> typed_write_rows();  // a part of write_rows()
 [[nodiscard]] std::vector<Operation> history_rows();
 [[nodiscard]] std::vector<Operation> tree_rows();
 [[nodiscard]] std::vector<Operation> round_rows();
