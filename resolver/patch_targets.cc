@@ -40,12 +40,15 @@ bool replaces_part(const Op& op) {
 
 PatchTargets::PatchTargets(const Op& op, const Register* document)
     : document_(document_of(document)) {
-  const auto* patch = std::get_if<PatchOp>(&op);
-  if (patch == nullptr) {
+  if (const auto* patch = std::get_if<PatchOp>(&op))
+    add_patch(*patch);
+  else
     paths_ = {field_path(op)};
-    return;
-  }
-  const Json changes = parse_json_document(patch->text).value_or(Json());
+  hashes_ = hashes_in(document_);
+}
+
+void PatchTargets::add_patch(const PatchOp& patch) {
+  const Json changes = parse_json_document(patch.text).value_or(Json());
   is_list_ = changes.array() != nullptr;
   if (is_list_) {
     for (const Json& operation : *changes.array()) add_operation(operation);
@@ -106,10 +109,6 @@ std::vector<std::uint64_t> PatchTargets::hashes_in(const Json& document) const {
   return hashes;
 }
 
-std::vector<std::uint64_t> PatchTargets::hashes() const {
-  return hashes_in(document_);
-}
-
 std::uint64_t PatchTargets::digest() const {
   std::string text;
   std::set<const Json*> added{nullptr};
@@ -122,11 +121,10 @@ std::uint64_t PatchTargets::digest() const {
 
 bool PatchTargets::misses_position(const std::vector<std::uint64_t>& seen) const {
   if (!is_list_) return false;
-  const std::vector<std::uint64_t> now = hashes();
   for (std::size_t i = 0; i < paths_.size(); ++i) {
     const auto [value, depth] = find(document_, paths_[i]);
     if (value != nullptr && value->array() != nullptr && depth < paths_[i].size() &&
-        (i >= seen.size() || seen[i] != now[i]))
+        (i >= seen.size() || seen[i] != hashes_[i]))
       return true;
   }
   return false;
@@ -135,13 +133,12 @@ bool PatchTargets::misses_position(const std::vector<std::uint64_t>& seen) const
 PatchTargets::Contested PatchTargets::contested(const std::vector<std::uint64_t>& seen,
                                                 const Register& result) const {
   Contested found;
-  const std::vector<std::uint64_t> now = hashes();
-  if (now == seen) return found;
+  if (hashes_ == seen) return found;
   Json rest = document_of(&result);
   const std::vector<std::uint64_t> after = hashes_in(rest);
   const Json* restored = nullptr;
   for (std::size_t i = 0; i < paths_.size(); ++i) {
-    if ((i < seen.size() && seen[i] == now[i]) || now[i] == after[i]) continue;
+    if ((i < seen.size() && seen[i] == hashes_[i]) || hashes_[i] == after[i]) continue;
     // Consecutive paths can end at the same value.
     const Json* const value = find(document_, paths_[i]).value;
     if (value != nullptr && value == std::exchange(restored, value)) continue;

@@ -25,7 +25,7 @@ class PatchTargets {
   // A null `document` stands for an empty one. REQUIRES: replaces_part(op).
   PatchTargets(const Op& op, const Register* document);
 
-  [[nodiscard]] std::vector<std::uint64_t> hashes() const;
+  [[nodiscard]] const std::vector<std::uint64_t>& hashes() const { return hashes_; }
   // One hash of all targets, which is never 0. It is stored in outboxes.
   [[nodiscard]] std::uint64_t digest() const;
   // True if the operation names a position in an array whose hash is not the one in `seen`.
@@ -47,6 +47,7 @@ class PatchTargets {
     std::size_t depth;  // the number of names that lead to it
   };
 
+  void add_patch(const PatchOp& patch);
   void add_members(const Json& patch, Path& path, std::size_t path_bytes, std::size_t& all_bytes);
   void add_operation(const Json& operation);
   [[nodiscard]] Found find(const Json& document, const Path& path) const;
@@ -54,6 +55,7 @@ class PatchTargets {
 
   Json document_;
   std::vector<Path> paths_;
+  std::vector<std::uint64_t> hashes_;
   bool is_list_ = false;
 };
 

@@ -105,8 +105,9 @@ class Conversation {
   [[nodiscard]] std::optional<std::string> revocation(FenceToken token);
 
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }  // the newest
-  // What the last join found that the wall clock lacks to be the coordinator's, in milliseconds.
+  // The coordinator's wall clock minus this machine's, in milliseconds. Each join measures it.
   [[nodiscard]] std::int64_t clock_offset() const { return clock_offset_; }
+  void set_clock_offset(std::int64_t millis) { clock_offset_ = millis; }
   [[nodiscard]] SessionId session() const { return session_; }
   // Of the coordinator, which hears this client no more.
   [[nodiscard]] const std::optional<Error>& ended() const { return ended_; }

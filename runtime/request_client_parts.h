@@ -59,8 +59,7 @@ struct RequestClient::Parts {
   HlcClock hlc;
   // By the value's hash, since the last write. A put has the timestamp of its call at any size.
   std::map<Hash128, Hlc> uploads_began;
-  std::optional<std::int64_t> clock_shift;  // set if a write was refused for its timestamp
-  SessionId ephemeral_within;               // the session that counts the ephemeral writes
+  SessionId ephemeral_within;  // the session that counts the ephemeral writes
   std::uint64_t ephemeral_number = 0;
 
   [[nodiscard]] std::uint64_t next_ephemeral() {
@@ -85,9 +84,7 @@ struct RequestClient::Parts {
     incarnation = random.id<Incarnation>();
     last = {};
   }
-  [[nodiscard]] Hlc stamp() {
-    return hlc.tick(clock.now().wall_millis + clock_shift.value_or(talk.clock_offset()));
-  }
+  [[nodiscard]] Hlc stamp() { return hlc.tick(clock.now().wall_millis + talk.clock_offset()); }
   void learn(const Cursor& at) {
     if (at.epoch == known.epoch) {
       known.revision = std::max(known.revision, at.revision);

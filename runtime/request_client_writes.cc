@@ -96,8 +96,8 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
         return Conversation::Heard::kSendLater;
       }
       if (outcome.reason != Reason::kClockAhead) return Conversation::Heard::kNothing;
-      p.clock_shift =
-          static_cast<std::int64_t>(outcome.coordinator_wall_millis) - p.clock.now().wall_millis;
+      p.talk.set_clock_offset(static_cast<std::int64_t>(outcome.coordinator_wall_millis) -
+                              p.clock.now().wall_millis);
       p.hlc = HlcClock();
       mutation.hlc = p.stamp();
       return std::exchange(restamped, true) ? Conversation::Heard::kNothing

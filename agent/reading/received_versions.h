@@ -96,7 +96,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // For any write. Keeps the received document as the application knows it.
   void edit_document(const Mutation& mutation, const Entry& entry);
   // For an offer, of which the agent cannot tell what it makes of the document.
-  void forget_document(const Key& key) { edit_document({}, {key, {}, DeleteOp{}, {}}); }
+  void forget_document(const Key& key);
   void note_renumbered(const OwnThrough& old, const Mutation& mutation);
 
   // For a value or a position that the application has chosen.

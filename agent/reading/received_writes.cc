@@ -191,6 +191,17 @@ void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entr
   }
 }
 
+void ReceivedVersions::forget_document(const Key& key) {
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return;
+  for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
+    if (register_in(state->collection.lock().get()) == nullptr) continue;
+    state->collection.reset();
+    values_.keep(key, nullptr, step_.now(), !state->field.empty());
+    if (state->field.empty()) return;
+  }
+}
+
 void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,
                                     const Record* base) {
   if (!mutation.context.epoch || !tracks(entry.key)) return;

@@ -359,9 +359,11 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
                                        entry.key.value())};
     return false;
   }
-  const PatchOp patch{intent.patch};
-  const PatchTargets believed(patch, document_at(state.replay->believed(), field_path(entry.op)));
-  if (!overtaken && PatchTargets(patch, actual).misses_position(believed.hashes())) return false;
+  if (!overtaken) {
+    const PatchOp patch{intent.patch};
+    const PatchTargets believed(patch, document_at(state.replay->believed(), field_path(entry.op)));
+    if (PatchTargets(patch, actual).misses_position(believed.hashes())) return false;
+  }
   Result<Entry> patched = patch_again(write, entry, state.replay->actual());
   const bool contested = patched && overtaken && is_contested(write, *patched, actual);
   if (contested && (write.applied.is_list || patch_form_of(intent.patch) == PatchForm::kList))

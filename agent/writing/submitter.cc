@@ -374,7 +374,7 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
     if (!HlcClock::too_far_ahead(pending.mutation.hlc, there))
       return step_.count("ignored_old_clocks");
     step_.note_coordinator_clock(there, waiting_since_);
-    correct_timestamps(0, /*were_ahead=*/true);
+    correct_future_timestamps();
   } else if (std::exchange(reported_delay_, outcome.reason) != outcome.reason) {
     link_.report_delay(outcome);
   }
@@ -513,25 +513,32 @@ void Submitter::check_clock(std::int64_t there, Instant asked) {
   if (there <= 0) return;
   const std::int64_t change = step_.note_coordinator_clock(there, asked);
   // Before the first state, no earlier measurement can have been better.
-  if (change != 0 && !follower_.replica().holds_state())
-    correct_timestamps(change, /*were_ahead=*/false);
-  if (HlcClock::too_far_ahead(step_.hlc().last(), there))
-    correct_timestamps(0, /*were_ahead=*/true);
+  if (change != 0 && !follower_.replica().holds_state()) shift_timestamps(change);
+  if (HlcClock::too_far_ahead(step_.hlc().last(), there)) correct_future_timestamps();
 }
 
-void Submitter::correct_timestamps(std::int64_t millis, bool were_ahead) {
+void Submitter::shift_timestamps(std::int64_t millis) {
+  replace_timestamps([millis](Hlc hlc) { return shifted(hlc, millis); });
+  step_.notify(&Component::on_clock_reset, millis);
+}
+
+void Submitter::correct_future_timestamps() {
+  const Hlc now = HlcClock().tick(step_.wall_millis());
+  replace_timestamps([&](Hlc hlc) { return hlc > now ? step_.timestamp() : hlc; });
+  step_.notify(&Component::on_clock_reset, std::int64_t{0});
+}
+
+void Submitter::replace_timestamps(const std::function<Hlc(Hlc)>& corrected) {
   step_.count("clock_shifts");
   step_.hlc() = HlcClock();
   outbox_.for_each([&](Pending& pending) {
     Hlc& hlc = pending.mutation.hlc;
     if (pending.answered) return;
-    hlc = shifted(hlc, millis);
-    if (were_ahead && hlc > HlcClock().tick(step_.wall_millis())) hlc = step_.timestamp();
+    hlc = corrected(hlc);
     (void)step_.hlc().observe(hlc, step_.wall_millis());
     outbox_.store_again(pending, step_.rows());
   });
   step_.require_sync();
-  step_.notify(&Component::on_clock_reset, millis);
 }
 
 }  // namespace waggle::agent_core

@@ -84,9 +84,10 @@ class Submitter final : public Component {
   void remember(const Acknowledged& write);
   void report_lost(const std::function<bool(const Acknowledged&)>& is_lost);
   void drop_reflected_writes();
-  // Moves the queued writes by `millis`. With `were_ahead`, those in the future get the present
-  // time.
-  void correct_timestamps(std::int64_t millis, bool were_ahead);
+  // These change the timestamps of the unanswered writes.
+  void shift_timestamps(std::int64_t millis);
+  void correct_future_timestamps();
+  void replace_timestamps(const std::function<Hlc(Hlc)>& corrected);
 
   Step& step_;
   SessionLink& link_;

@@ -304,6 +304,17 @@ Basis WriteClient::captured_basis(const WriteStart& start, const std::vector<Ent
   return basis;
 }
 
+Basis WriteClient::basis_of(const std::vector<Entry>& entries, const Entry& entry,
+                            const WriteOptions& options, const WriteStart* start) const {
+  if (entry.base.given) {
+    const Cursor& held = follower_.replica().cursor();
+    return {.seen = {held.epoch, std::min(*entry.base.given, held.revision)}, .behind = true};
+  }
+  if (options.basis && &entry == &entries.front()) return *options.basis;
+  if (start != nullptr) return captured_basis(*start, entries, entry);
+  return options.derived ? received_.view_basis(entry.key) : received_.received_basis(entry);
+}
+
 // The context names the oldest basis of the entries, and each entry with a newer one names its own.
 // A basis that is too old causes at worst a needless conflict, except for the positions of an edit.
 Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options,
@@ -317,15 +328,7 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options,
   bool behind = false;
   bool edits_in_this_history = false;
   for (Entry& entry : mutation.entries) {
-    Basis basis =
-        entry.base.given
-            ? Basis{{context.epoch, std::min(*entry.base.given, replica.cursor().revision)},
-                    false,
-                    true}
-        : options.basis && &entry == &mutation.entries.front() ? *options.basis
-        : start != nullptr ? captured_basis(*start, mutation.entries, entry)
-        : options.derived  ? received_.view_basis(entry.key)
-                           : received_.received_basis(entry);
+    Basis basis = basis_of(mutation.entries, entry, options, start);
     if (options.seen_at_most && *options.seen_at_most < basis.seen.revision) {
       basis.seen.revision = *options.seen_at_most;
       basis.behind = true;

@@ -80,6 +80,8 @@ class WriteClient final : public Component {
                                              FenceToken given) const;
   [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options,
                                    const WriteStart* start);
+  [[nodiscard]] Basis basis_of(const std::vector<Entry>& entries, const Entry& entry,
+                               const WriteOptions& options, const WriteStart* start) const;
   [[nodiscard]] Basis captured_basis(const WriteStart& start, const std::vector<Entry>& entries,
                                      const Entry& entry) const;
   void set_targets(Entry& entry) const;
