@@ -111,6 +111,7 @@ struct SwarmRow {
   auxMaintained @18 :Bool;  # absent up to 0.3.1
   historyDepths @19 :UInt64;
   historyCut @20 :UInt64;
+  begins @21 :UInt64;
 }
 
 struct HeadSample {

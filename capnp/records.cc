@@ -231,6 +231,7 @@ std::string encode_stored(const SwarmRow& row) {
     to.setAuxMaintained(!row.aux_outdated);
     to.setHistoryDepths(row.history_depths);
     to.setHistoryCut(row.history_cut.value());
+    to.setBegins(row.begins.value());
     codec::write_list(
         row.head_samples, [&](unsigned size) { return to.initHeadSamples(size); },
         write_head_sample);
@@ -262,7 +263,8 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
          .cleared_hlc = Hlc{from.getClearedHlc()},
          .aux_outdated = !from.getAuxMaintained(),
          .history_depths = from.getHistoryDepths(),
-         .history_cut = codec::read_revision(from.getHistoryCut())});
+         .history_cut = codec::read_revision(from.getHistoryCut()),
+         .begins = codec::read_revision(from.getBegins())});
   });
 }
 

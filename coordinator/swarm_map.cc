@@ -98,6 +98,7 @@ Swarm* SwarmMap::create(const SwarmId& id, const Rights& rights) {
   SwarmRow row = previous ? std::move(previous.mapped().row) : SwarmRow();
   row.swarm = id;
   row.deleted = false;
+  row.begins = row.cleared;  // a deletion is a clear
   if (!previous && step_.options().own_epochs) take_own_epoch(step_.store(), row);
   raise_to_base(step_.store(), row);
   Swarm& swarm = add(std::move(row));

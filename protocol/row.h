@@ -127,6 +127,7 @@ struct SwarmRow {
   std::uint64_t history_depths = 0;  // a hash of the settings for how many versions keys keep
   // Versions before this one may be missing from a key's history although it is not full.
   Revision history_cut = {};
+  Revision begins = {};  // earlier revisions belong to a deleted swarm of this name
   std::optional<OwnEpoch> own_epoch = {};  // unset: the store's; see protocol/swarm_epoch.h
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };

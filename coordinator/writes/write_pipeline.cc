@@ -503,6 +503,25 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
   return std::nullopt;
 }
 
+// An agent that was away during a deletion of its swarm returns to whichever now has the name.
+std::optional<Outcome> WritePipeline::check_swarm(const Session& session,
+                                                  const Mutation& mutation) {
+  const Revision begins = ledger_.state().row().begins;
+  if (!begins || session.role != Role::kMember) return std::nullopt;
+  Revision heard = mutation.context.heard;
+  for (const Entry& entry : mutation.entries)
+    heard = std::max(heard, revision_seen(mutation, entry));
+  heard = ledger_.local_revision({mutation.context.epoch, heard});
+  if (!heard || heard >= begins) return std::nullopt;
+  Outcome outcome = ledger_.refusal(
+      mutation.entries.front().key, Code::kRejected, Reason::kBaseLost,
+      fmt::format("swarm '{}' was deleted after this write was made; write it again if it is "
+                  "meant for the new swarm of that name",
+                  ledger_.id().value()));
+  outcome.returned.emplace();
+  return outcome;
+}
+
 std::optional<Outcome> WritePipeline::check_earlier_refusals(const Session& session,
                                                              const Mutation& mutation,
                                                              Seq confirmed) {
@@ -536,6 +555,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (keys_.objects().is_packed(mutation))
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
+  if (auto refusal = check_swarm(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
   if (waiting_.blocks(mutation, turn_)) return hold(mutation);

@@ -95,6 +95,8 @@ class WritePipeline {
   void on_lack_of_room(const Session& session, const Mutation& mutation, Revision heard,
                        Outcome& outcome);
   [[nodiscard]] std::uint64_t bytes_to_detach(const Mutation& mutation) const;
+  [[nodiscard]] std::optional<Outcome> check_swarm(const Session& session,
+                                                   const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_earlier_refusals(const Session& session,

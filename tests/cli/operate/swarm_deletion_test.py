@@ -1,5 +1,6 @@
 """Deleting a swarm, on a real store."""
 
+import json
 import signal
 
 import program
@@ -39,6 +40,32 @@ class SwarmDeletion(program.Case):
         agent = self.agent("a", "--data", "a")
         self.assertIn("was deleted", agent.wait_for("link", state="ended")["text"])
         self.assertEqual(self.json("status")["swarms"], [])
+
+    def test_queued_writes_stay_out_of_a_new_swarm_of_the_same_name(self):
+        def run(name, calls, *options):
+            done = self.waggle("agent", "run", "--id", name, "--data", name, *options,
+                               input="".join(json.dumps(one) + "\n" for one in calls))
+            return [event for event in map(json.loads, done.stdout.splitlines())
+                    if event["event"] == "settled"]
+
+        server = self.serve()
+        self.out("state", "incr", "budget", "500")
+        replicas = {"ada": (), "bob": ("--subscribe", "budget"), "eve": ("--subscribe", "other")}
+        spend = {"op": "incr", "key": "budget", "amount": -10}
+        for name, options in replicas.items():
+            run(name, [{"op": "delta"}], *options)
+            run(name, [spend], "--coordinator", "ipc://offline", "--drain", "0s", *options)
+        self.out("swarm", "rm", "default", "--yes")
+        self.out("state", "incr", "budget", "100")
+        server.signal(signal.SIGKILL)
+        server.wait()
+        self.serve()
+        for name, options in replicas.items():
+            [old] = run(name, [{"op": "delta"}], "--drain", "1m", *options)
+            self.assertEqual((old["code"], old["returned"]["value"]), ("rejected", -10), name)
+            [new] = run(name, [spend], "--drain", "1m", *options)
+            self.assertEqual(new["code"], "committed", name)
+        self.assertEqual(self.json("state", "get", "budget")["value"], 70)
 
     def test_deleted_swarms_count_against_no_limit(self):
         coordinator = self.serve()
