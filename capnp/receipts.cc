@@ -48,6 +48,8 @@ void write_side(wire::ConflictSide::Builder to, const ConflictSide& side) {
   if (side.value) write(to.initValue(), *side.value);
   to.setIncarnation(side.incarnation.value());
   to.setSeq(side.seq.value());
+  write_list(side.metadata, [&](unsigned size) { return to.initMetadata(size); }, write);
+  to.setRemovesTtl(side.removes_ttl);
 }
 
 ConflictSide read_side(wire::ConflictSide::Reader from) {
@@ -59,6 +61,8 @@ ConflictSide read_side(wire::ConflictSide::Reader from) {
   if (from.hasValue()) side.value = read(from.getValue());
   side.incarnation = Incarnation(from.getIncarnation());
   side.seq = read_seq(from.getSeq());
+  side.metadata = read_metadata(from.getMetadata());
+  side.removes_ttl = from.getRemovesTtl();
   return side;
 }
 

@@ -999,6 +999,8 @@ struct ConflictSide {
   value @4 :RegisterValue;  # null: absent
   incarnation @5 :UInt64;
   seq @6 :UInt64;
+  metadata @7 :List(Pair);  # rising by name
+  removesTtl @8 :Bool;
 }
 
 struct Conflict {

@@ -10,7 +10,9 @@ namespace waggle {
 static_assert(limits::kConflictSides <= 26, "sides are letters");
 
 std::size_t value_bytes(const ConflictSide& side) {
-  return side.value ? side.value->bytes.size() + attached_bytes({}, &*side.value) : 0;
+  std::size_t bytes = side.value ? side.value->bytes.size() + attached_bytes({}, &*side.value) : 0;
+  for (const auto& [name, text] : side.metadata) bytes += name.size() + text.size();
+  return bytes;
 }
 
 std::size_t value_bytes(const ParkedConflict& conflict) {

@@ -29,6 +29,8 @@ struct ConflictSide {
   // The mutation that was parked. Zero for side A and for an offer.
   Incarnation incarnation = {};
   Seq seq = {};
+  Metadata metadata = {};    // of that mutation, with its time to live
+  bool removes_ttl = false;  // it is a put without the time to live that its writer had seen
   friend bool operator==(const ConflictSide&, const ConflictSide&) = default;
 };
 

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <variant>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "protocol/detached.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
+#include "protocol/time_to_live.h"
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
@@ -59,7 +61,8 @@ const ParkedConflict& ConflictService::park(ParkedConflict conflict) {
 }
 
 Outcome ConflictService::park_write(const Entry& entry, const Author& author, ConflictKind kind,
-                                    const Record& current, const Record* ancestor) {
+                                    const Record& current, const Record* ancestor,
+                                    bool is_partial) {
   Outcome outcome;
   outcome.revision = ledger_.head();
   outcome.key = entry.key;
@@ -79,12 +82,15 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   if (put != nullptr) theirs.value = Register{put->content, put->bytes};
   theirs.incarnation = author.incarnation;
   theirs.seq = author.seq;
+  theirs.metadata = entry.metadata;
+  theirs.removes_ttl = !is_partial && ancestor != nullptr && ttl_millis_of(ancestor->metadata) &&
+                       !ttl_millis_of(entry.metadata);
   // Each offline save includes the ones before it, so they share one side.
   drop_values(inbox_.of_key(entry.key));
   const ParkedConflict* parked = inbox_.replace_side(conflict, author, step_.rows());
   if (parked != nullptr) {
     step_.count("conflict_sides_replaced");
-  } else if (inbox_.has_room(entry.key, put != nullptr ? put->bytes.size() : 0)) {
+  } else if (inbox_.has_room(entry.key, value_bytes(theirs))) {
     parked = &park(std::move(conflict));
   } else {
     step_.count("conflicts_without_room");
@@ -142,6 +148,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
     return outcome;
   }
   std::optional<Register> value = register_of(current.get());
+  Metadata kept = live ? remaining_ttl(*current, step_.wall_millis()) : Metadata();
   if (settle.how == Settle::kValue) value = settle.value;
   if (settle.how == Settle::kSide) {
     if (settle.side >= parked->sides.size()) {
@@ -151,7 +158,10 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
                       side_name(parked->sides.size() - 1));
       return outcome;
     }
-    value = parked->sides[settle.side].value;
+    const ConflictSide& side = parked->sides[settle.side];
+    value = side.value;
+    if (side.removes_ttl) kept.clear();
+    for (const auto& [name, text] : side.metadata) kept.insert_or_assign(name, text);
   }
   if (live && type_of(*current->value) != ValueType::kRegister) {
     outcome.reason = Reason::kTypeMismatch;
@@ -194,7 +204,9 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   if (value) record->value = *value;
   record->metadata = entry.metadata;
   record->metadata.erase(kConflictStateMetadata);
-  if (live && value) record->metadata.merge(remaining_ttl(*current, step_.wall_millis()));
+  // In this order, the time to live is the first to get room.
+  for (const auto& [name, text] : kept | std::views::reverse)
+    if (value && !record->metadata.contains(name)) add_metadata(record->metadata, name, text);
   add_metadata(record->metadata, "settled", conflict_name(settle.conflict));
   add_metadata(record->metadata, "settled_by", who);
   if (record->value) record->content = content_hash(*record->value);

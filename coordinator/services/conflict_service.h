@@ -30,7 +30,7 @@ class ConflictService final : public SwarmService {
     return inbox_.replace_side(update, is_earlier, step_.rows()) != nullptr;
   }
   [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
-                                   const Record& current, const Record* ancestor);
+                                   const Record& current, const Record* ancestor, bool is_partial);
   [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author,
                                const Attempt& attempt);
   void answer(const ConflictsQuery& query, const SwarmState::Shown& visible,

@@ -84,8 +84,8 @@ Outcome TreeService::park(const Entry& entry, const Author& author, const Verdic
                           const Record* ancestor) {
   const RecordPtr current = ledger_.find(entry.key);
   const Record absent;
-  Outcome outcome =
-      conflicts_.park_write(entry, author, verdict.conflict, current ? *current : absent, ancestor);
+  Outcome outcome = conflicts_.park_write(
+      entry, author, verdict.conflict, current ? *current : absent, ancestor, /*is_partial=*/true);
   if (outcome.parked && !verdict.text.empty())
     outcome.text = fmt::format("{}; the write is parked as conflict C{}", verdict.text,
                                outcome.parked.value());

@@ -51,6 +51,11 @@ bool changes_part(const Mutation& mutation, const Entry& entry) {
          !is_one_of<PutOp, DeleteOp, ReplaceOp>(entry.op);
 }
 
+bool has_annotations(const Entry& entry) {
+  return std::ranges::any_of(entry.metadata,
+                             [](const auto& one) { return !one.first.starts_with('~'); });
+}
+
 // Records when another writer last changed the key, and which one has lost a part of the value.
 void note_other_writers(const Record* before, const Verdict& verdict, const Author& author,
                         Record& record) {
@@ -157,19 +162,27 @@ Outcome KeyWriter::park(const Mutation& mutation, const ResolvedEntry& item, con
   if (objects_.resolves(entry.key))
     return objects_.park_write(mutation, *item.entry, author, item.verdict, item.ancestor.get());
   return conflicts_.park_write(entry, author, item.verdict.conflict, *item.current,
-                               item.ancestor.get());
+                               item.ancestor.get(), changes_part(mutation, *item.entry));
 }
 
 // The put replaces its author's earlier side, so it must include that side's changes.
 Entry KeyWriter::as_parked_put(const ResolvedEntry& item, const Author& author) const {
+  const Entry& entry = *item.entry;
   Register value = *item.verdict.weighed;
-  if (const ParkedConflict* parked = conflicts_.inbox().of_key(item.entry->key))
-    for (const ConflictSide& side : parked->sides)
-      if (side.value && author.own({side.agent, side.incarnation, side.seq}))
-        if (const auto both = edit_document(item.entry->op, *side.value, author);
-            both && both->kind != Verdict::Kind::kReject)
-          value = both->value ? std::get<Register>(*both->value) : *side.value;
-  return {item.entry->key, {}, PutOp{value.content, std::move(value.bytes)}, item.entry->metadata};
+  Metadata kept = annotations_of(*item.current);
+  const ParkedConflict* const parked = conflicts_.inbox().of_key(entry.key);
+  for (const ConflictSide& side : parked ? parked->sides : std::span<const ConflictSide>()) {
+    if (!side.value || !author.own({side.agent, side.incarnation, side.seq})) continue;
+    const std::optional<Verdict> both = edit_document(entry.op, *side.value, author);
+    if (!both || both->kind == Verdict::Kind::kReject) continue;
+    value = both->value ? std::get<Register>(*both->value) : *side.value;
+    kept = side.metadata;
+  }
+  Entry put{entry.key, {}, PutOp{value.content, std::move(value.bytes)}, entry.metadata};
+  for (const auto& [name, text] : kept)
+    if (!put.metadata.contains(name) && (name.starts_with('~') || !has_annotations(entry)))
+      add_metadata(put.metadata, name, text);
+  return put;
 }
 
 std::optional<Outcome> KeyWriter::check_parkable(FenceToken fence,
@@ -205,6 +218,14 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   ResolvedEntry item{&entry, ledger_.find(entry.key), {}, {}, {}};
   if (Violation text = check_epoch(mutation, entry)) {
     item.verdict = Verdict::conflicts(ConflictKind::kVersionMismatch, *std::move(text));
+    return item;
+  }
+  if (outlives_key(mutation, item, author)) {
+    item.verdict = Verdict::conflicts(
+        ConflictKind::kDeleteUpdate,
+        fmt::format(
+            "'{}' has expired since this change was made; write it again if it should exist",
+            entry.key.value()));
     return item;
   }
   if (is_purge(entry.op) && conflicts_.inbox().of_key(entry.key) != nullptr) {
@@ -285,6 +306,16 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
       entry.key.value());
 }
 
+bool KeyWriter::outlives_key(const Mutation& mutation, const ResolvedEntry& item,
+                             const Author& author) const {
+  const Entry& entry = *item.entry;
+  return has_expired(item.current.get()) && changes_part(mutation, entry) && grows(entry.op) &&
+         std::holds_alternative<std::monostate>(entry.expect) &&
+         author.seen < item.current->version &&
+         std::cmp_less(author.hlc.millis(), item.current->commit_wall_millis) &&
+         !effective_ttl(step_.policy(entry.key.value()), entry.metadata);
+}
+
 bool KeyWriter::affects_ttl(const Mutation& mutation, const ResolvedEntry& item) const {
   if (!item.current || !item.current->live() || !grows(item.entry->op)) return false;
   const Policy& policy = step_.policy(item.entry->key.value());
@@ -300,9 +331,7 @@ void KeyWriter::keep_metadata(const Mutation& mutation, ResolvedEntry& item) con
       item.verdict.merged && !(item.ancestor && ttl_millis_of(item.ancestor->metadata));
   if ((is_partial || missed_ttl) && !ttl_millis_of(entry.metadata))
     item.kept = remaining_ttl(*item.current, step_.wall_millis());
-  const auto is_reserved = [](const auto& one) { return one.first.starts_with('~'); };
-  if (is_partial && std::ranges::all_of(entry.metadata, is_reserved))
-    item.kept.merge(annotations_of(*item.current));
+  if (is_partial && !has_annotations(entry)) item.kept.merge(annotations_of(*item.current));
   if (!item.kept.empty() && step_.policy(entry.key.value()).signed_writes)
     item.verdict = Verdict::rejects(
         Reason::kInvalid, fmt::format("'{}' has a time to live or metadata, which a signature must "

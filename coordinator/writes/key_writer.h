@@ -71,6 +71,10 @@ class KeyWriter {
                                       const Author& author);
   // A restore reuses revision numbers, so a condition on an undone revision must fail.
   [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
+  // True for a change of a part that was made before its key expired, and would bring back a
+  // fragment that never does.
+  [[nodiscard]] bool outlives_key(const Mutation& mutation, const ResolvedEntry& item,
+                                  const Author& author) const;
   // True if a write that changes no value must still commit, to restart or replace a time to live.
   [[nodiscard]] bool affects_ttl(const Mutation& mutation, const ResolvedEntry& item) const;
   // A change of part of a live key keeps its expiry and its annotations, unless it gives its own.

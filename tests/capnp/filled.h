@@ -206,7 +206,7 @@ inline constexpr int kFields<StoreRow> = 3;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 20;
+inline constexpr int kFields<SwarmRow> = 21;
 template <>
 inline constexpr int kFields<OwnEpoch> = 2;
 template <>
@@ -226,7 +226,7 @@ inline constexpr int kFields<ReceiptPlace> = 3;
 template <>
 inline constexpr int kFields<ParkedConflict> = 7;
 template <>
-inline constexpr int kFields<ConflictSide> = 7;
+inline constexpr int kFields<ConflictSide> = 9;
 template <>
 inline constexpr int kFields<IdentityRow> = 3;
 template <>

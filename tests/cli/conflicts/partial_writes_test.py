@@ -272,6 +272,33 @@ class Expiry(WritesCase):
             self.assertEqual(self.value(key)["b"], 1)
             self.assertGreater(self.left(key), 0)
 
+    def test_a_parked_put_that_is_taken_has_its_own_expiry_and_metadata(self):
+        agent = self.attached_agent("ada")
+        for conflict, first, own in ("C1", (), {"ttl": "1h"}), ("C2", ("--ttl", "1h"), {}):
+            key = f"manual/{conflict}"
+            base = self.put(key, 0, *first)
+            self.put(key, 1, *first)
+            agent.ask(op="put", key=key, value=2, base=base, metadata={"owner": "ops"}, **own)
+            self.out("conflict", "resolve", conflict, "--take", "B")
+            self.assertEqual(self.left(key), 3_600_000 if own else 0)
+            self.assertEqual(self.json("state", "get", key)["metadata"]["owner"], "ops")
+
+    def test_a_queued_change_does_not_bring_back_a_key_that_has_expired_since(self):
+        self.out("state", "setfield", "map", "a", "1")
+        self.out("state", "incr", "n")
+        self.connect()
+        self.offline({"op": "setfield", "key": "map", "field": "b", "value": 2},
+                     {"op": "incr", "key": "n"}, {"op": "incr", "key": "n", "ttl": "1h"})
+        self.out("state", "setfield", "map", "a", "2", "--ttl", "1ms")
+        self.out("state", "incr", "n", "--ttl", "1ms")
+        for key in "map", "n":
+            self.until(lambda key=key: self.waggle("state", "get", key).returncode == 3, "expiry")
+        answers = self.connect()
+        self.assertEqual([one["code"] for one in answers], ["conflict", "conflict", "committed"])
+        self.assertEqual(answers[0]["returned"]["value"], 2)
+        self.expect(3, "state", "get", "map")
+        self.assertEqual((self.value("n"), self.left("n")), (1, 3_600_000))
+
 
 if __name__ == "__main__":
     program.main()
