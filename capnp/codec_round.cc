@@ -44,6 +44,8 @@ void write_answer(wire::Answer::Builder to, const Answer& answer) {
   more.setSince(basis.since.bits);
   more.setSinceHead(basis.since_head.value());
   more.setLastWrite(basis.last_write.value());
+  more.setCreates(basis.creates);
+  more.setPutSince(basis.put_since);
   more.setSerial(answer.offer.serial.bits);
 }
 
@@ -58,6 +60,8 @@ OfferBasis read_offer_basis(wire::Answer::Reader from) {
   basis.since = {more.getSince()};
   basis.since_head = read_revision(more.getSinceHead());
   basis.last_write = Seq(more.getLastWrite());
+  basis.creates = more.getCreates();
+  basis.put_since = more.getPutSince();
   return basis;
 }
 

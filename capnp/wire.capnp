@@ -658,6 +658,8 @@ struct OfferBasis {
   sinceHead @4 :UInt64;
   serial @5 :UInt64;
   lastWrite @6 :UInt64;
+  creates @7 :Bool;
+  putSince @8 :Bool;
 }
 
 struct Answer {

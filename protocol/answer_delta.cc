@@ -25,7 +25,7 @@ Hash128 answer_hash(const Answer& answer) {
     bytes.u64(count);
   }
   if (offer.basis != OfferBasis{}) {
-    bytes.u8(std::to_underlying(offer.basis.source));
+    bytes.u8(std::to_underlying(offer.basis.source) | (offer.basis.put_since ? 0x80 : 0));
     bytes.u64(offer.basis.absent_at.value());
     bytes.u64(offer.basis.own.incarnation.value());
     bytes.u64(offer.basis.own.seq.value());

@@ -52,6 +52,8 @@ struct OfferBasis {
   // If `own` stops before a patch whose result the application has not received: the author's last
   // write before the offer. It never changes alone, so the hash of an answer leaves it out.
   Seq last_write = {};
+  bool creates = false;    // the key was absent, but a pending write of the author creates it
+  bool put_since = false;  // the author has put the key after this offer, and will go on from there
   friend bool operator==(const OfferBasis&, const OfferBasis&) = default;
 };
 

@@ -53,7 +53,9 @@ void layout(Fields& fields, OfferBases::Base& base) {
   if (fields.has_more()) fields.fixed(basis.since);
   if (fields.has_more()) fields.number(basis.since_head);
   if (fields.has_more()) fields.number(base.lost_to);
-  if (fields.has_more(bool{basis.last_write})) fields.number(basis.last_write);
+  const bool has_flags = basis.creates || basis.put_since;
+  if (fields.has_more(basis.last_write || has_flags)) fields.number(basis.last_write);
+  if (fields.has_more(has_flags)) fields.flags({&basis.creates, &basis.put_since});
 }
 
 void OfferBases::restore() {
@@ -153,6 +155,9 @@ void OfferBases::assign(const OfferCommand& command, Offer& offer) {
   const Base base = base_of(command);
   offer.based_on = base.based_on;
   offer.basis = base.basis;
+  if (base.based_on || command.base) return;
+  const std::vector<const Pending*> pending = view_.outbox().hoped_for(command.key);
+  offer.basis.creates = !pending.empty() && grows(pending.back()->entry_of(command.key)->op);
 }
 
 OfferBases::Base OfferBases::report_base(const OfferCommand& command, const StateRequest& request) {

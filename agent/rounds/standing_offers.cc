@@ -153,6 +153,7 @@ Hlc StandingOffers::supersede(const Key& key) {
     if (!held->sent_until) end(key, OfferFate::kSuperseded);
     return id;
   }
+  if (Held* held = find(key)) held->offer.basis.put_since = true;
   Unread* const unread = find_unread(key);
   if (unread == nullptr) return {};
   // Once such a write has committed, the next one starts from that.

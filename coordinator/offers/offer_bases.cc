@@ -248,7 +248,11 @@ void resolve_offer_bases(const BaseContext& context, RoundQuestion& question) {
     Offer& offer = input.offer;
     bool current = false;
     RecordPtr ancestor;
+    // What the author's own write has created, someone may have deleted since.
+    const Revision created = std::max(offer.basis.absent_at, Revision(1));
     if (present == nullptr) {
+      if (offer.basis.creates && offer.basis.absent_at < context.swarm.floor)
+        offer.based_on = created;
       input.may_predate_deletion = !input.is_report && may_predate_deletion(offer, context.swarm);
       // The deletion counts as seen, as it would with its tombstone.
       if (offer.basis.absent_at >= std::max(context.swarm.floor, offer.based_on))
@@ -261,6 +265,7 @@ void resolve_offer_bases(const BaseContext& context, RoundQuestion& question) {
       // An agent that lacked the record does not know which version its base stands for.
       if (!current && !present->live() && offer.basis.source == Source::kReplica)
         offer.based_on = base.author.seen;
+      if (!current && !present->live() && offer.basis.creates) offer.based_on = created;
     }
     if (current && present != nullptr) {
       if (!newest)

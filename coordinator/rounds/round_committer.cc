@@ -305,6 +305,7 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
         weighed.parks(i))
       continue;
     const Hash128 content = content_hash(input.offer.value);
+    if (input.offer.basis.put_since && content != current->content) continue;
     const RecordPtr kept = ledger_.history().offered(weighed.key, input.agent);
     if (kept && kept->content == content &&
         (kept == input.earlier_offer || kept->version == current->version))

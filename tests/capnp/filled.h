@@ -70,7 +70,7 @@ inline constexpr int kFields<StateRequest> = 15;
 template <>
 inline constexpr int kFields<Offer> = 6;
 template <>
-inline constexpr int kFields<OfferBasis> = 6;
+inline constexpr int kFields<OfferBasis> = 8;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>

@@ -8,6 +8,7 @@ import program
 STRATEGIES = ("lww", "fww", "crdt", "merge", "vector", "manual", "quorum")
 POLICIES = "".join(f'[[policy]]\nprefix = "{one}"\nstrategy = "{one}"\n' for one in STRATEGIES)
 POLICIES += '[[policy]]\nprefix = "bare"\nstrategy = "merge"\nhistory = 0\n'
+POLICIES += '[[policy]]\nprefix = "either"\nstrategy = "merge"\notherwise = "lww"\n'
 POLICIES += '[[policy]]\nprefix = "brief"\ntime_to_live = "1h"\n'
 POLICIES += '[[policy]]\nprefix = "law"\nvote = "supermajority"\n'
 
@@ -240,6 +241,33 @@ class Reports(RestartCase):
                 self.offer(agent, key, value)
                 self.sync(key)
                 self.assertEqual(self.value(key), expected, (name, value))
+
+    def test_an_offer_behind_a_queued_creation_does_not_undo_a_deletion(self):
+        agent = self.attached_agent("bob")
+        for key, write in (("merge", {"op": "put", "value": {"a": 1}}),
+                           ("vector", {"op": "patch", "patch": {"a": 1}})):
+            agent.ask(op="get", key=key)
+            self.coordinator.signal(signal.SIGSTOP)
+            agent.send({**write, "key": key, "id": key})
+            self.offer(agent, key, {"a": 2})
+            self.coordinator.signal(signal.SIGCONT)
+            agent.wait_for("settled", id=key)
+            self.out("state", "rm", key)
+            self.assertEqual(self.sync(key)["outcome"], "rejected")
+            self.expect(3, "state", "get", key)
+
+    def test_a_put_after_an_offer_is_the_ancestor_of_the_next_one(self):
+        key, agent = "either", self.attached_agent("bob")
+        version = int(self.out("state", "put", key, '{"a":0,"b":0}', "--type", "json"))
+        agent.ask(op="get", key=key, at_least=version)
+        self.offer(agent, key, {"a": 1, "b": 0})
+        agent.ask(op="get", key=key)
+        agent.ask(op="put", key=key, value={"a": 0, "b": 1})
+        self.out("state", "patch", key, '{"a":7}')
+        self.sync(key)
+        self.offer(agent, key, {"a": 0, "b": 2})
+        self.sync(key)
+        self.assertEqual(self.value(key), {"a": 7, "b": 2})
 
     def test_a_changed_map_report_leaves_its_unchanged_fields_alone(self):
         self.reporter("robot")

@@ -72,7 +72,7 @@ def do_offer(swarm, member, call):
         base = Seen(swarm.at(key, call["base"].step))
     stamp = (call["timestamp"].step, float("inf")) if "timestamp" in call else swarm.now
     member.offers[key] = Offer(member.name, call["value"], stamp, base,
-                               member.knows_own_write(key, base), run=member.run,
+                               key in member.wrote_last, run=member.run,
                                total=call.get("total", "saved"))
     member.unread.add(key)
     member.edited.discard(key)
