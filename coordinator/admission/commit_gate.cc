@@ -88,6 +88,15 @@ std::string unsealed_text(const OriginRules& origin, std::string_view key) {
       key, origin.registers_only ? "; proposals and tasks cannot write sealed values" : "");
 }
 
+std::string unsealing_text(const OriginRules& origin, std::string_view key) {
+  return fmt::format(
+      "'{}' holds a sealed value, which a plain one cannot replace; {}, or delete the key first",
+      key,
+      origin.registers_only
+          ? "proposals and tasks cannot seal, so put it from an agent in the group"
+          : "write it with its group key (--group-key FILE)");
+}
+
 std::string vote_text(const Policy& policy, std::string_view key) {
   if (const Keyspace* space = keyspace_of(key))
     return fmt::format(
@@ -227,6 +236,8 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
     return WriteRefusal{Code::kDenied, Reason::kNotSigned, unsigned_text(attempt.origin, key)};
   if (change.stores && policy.sealed && change.plaintext)
     return WriteRefusal{Code::kDenied, Reason::kNotSealed, unsealed_text(origin, key)};
+  if (unseals(change))
+    return WriteRefusal{Code::kDenied, Reason::kNotSealed, unsealing_text(origin, key)};
   if (policy.vote_permille != 0 &&
       (!origin.skips_vote || (attempt.origin == Origin::kRound &&
                               change.type.value_or(ValueType::kRegister) != ValueType::kRegister)))
@@ -412,6 +423,14 @@ std::vector<Key> CommitGate::expiring_with(const Key& due) const {
   for (KeyspaceRules* rules : keyspaces_)
     if (std::optional<std::vector<Key>> keys = rules->expiring_with(due)) return *std::move(keys);
   return {due};
+}
+
+bool CommitGate::unseals(const Candidate& change) const {
+  if (!change.stores || !change.plaintext) return false;
+  const RecordPtr durable = ledger_.find(*change.key);
+  const Register* const current =
+      register_in(change.ephemeral != nullptr ? change.ephemeral : durable.get());
+  return current != nullptr && content_of(*current) == ContentType::kSealed;
 }
 
 bool CommitGate::is_live(const Key& key) const {

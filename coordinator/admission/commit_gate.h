@@ -66,6 +66,7 @@ struct Candidate {
   const Value* mergeable = nullptr;  // of a resolved value of another type
   const Op* applied = nullptr;       // if set, it turned the key's current value into `mergeable`
   const Metadata* stored_metadata = nullptr;  // if set, it replaces that of the current record
+  const Record* ephemeral = nullptr;          // the current record, which the ledger does not hold
 };
 
 struct WriteRefusal {
@@ -127,6 +128,7 @@ class CommitGate {
   [[nodiscard]] std::optional<WriteRefusal> check_value(const Attempt& attempt,
                                                         const Policy& policy,
                                                         const Candidate& change) const;
+  [[nodiscard]] bool unseals(const Candidate& change) const;
   [[nodiscard]] bool is_live(const Key& key) const;
 
   StepContext& step_;

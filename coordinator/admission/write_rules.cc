@@ -202,7 +202,8 @@ std::optional<WriteRefusal> WriteRules::check_offer(const Session& session, cons
 }
 
 std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
-                                                        const EphemeralEntry& entry) const {
+                                                        const EphemeralEntry& entry,
+                                                        const Record* current) const {
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return WriteRefusal{code, reason, std::move(text)};
   };
@@ -214,6 +215,7 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
   Candidate change =
       entry.value ? Candidate::of(entry.key, *entry.value) : Candidate::deletion(entry.key);
   if (entry.value) change.metadata = &entry.metadata;
+  change.ephemeral = current;
   std::optional<WriteRefusal> refusal = gate_.check(attempt, change);
   if (refusal && refusal->reason == Reason::kReserved) return refusal;
   if (Violation text = access_.check(session, Act::kWrite, entry.key.value()))

@@ -58,7 +58,8 @@ class WriteRules {
                                                         std::uint64_t& new_keys) const;
 
   [[nodiscard]] std::optional<WriteRefusal> check_ephemeral(const Session& session,
-                                                            const EphemeralEntry& entry) const;
+                                                            const EphemeralEntry& entry,
+                                                            const Record* current) const;
 
  private:
   [[nodiscard]] std::optional<Outcome> check_permissions(const Session& session,

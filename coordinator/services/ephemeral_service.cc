@@ -60,7 +60,8 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
     step_.count("ephemeral_writes_refused");
     return EphemeralRefusal{entry.key, code, reason, std::move(text)};
   };
-  if (std::optional<WriteRefusal> refusal = rules_.check_ephemeral(session, entry))
+  const RecordPtr before = keys_.find(entry.key);
+  if (std::optional<WriteRefusal> refusal = rules_.check_ephemeral(session, entry, before.get()))
     return refused(refusal->code, refusal->reason, std::move(refusal->text));
   if (writers_.is_superseded(session, entry))
     return refused(Code::kStale, Reason::kNone,
@@ -87,7 +88,6 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
   record.writer = writer;
   record.metadata = entry.metadata;
   record.content = content_hash(*record.value);
-  const RecordPtr before = keys_.find(entry.key);
   const std::size_t others = keys_.bytes() - (before ? wire_size(entry.key, *before) : 0);
   if (others + wire_size(entry.key, record) > limits::kEphemeralBytes)
     return refused(Code::kOverloaded, Reason::kStateFull,

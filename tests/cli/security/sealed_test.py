@@ -75,6 +75,41 @@ class Sealed(program.Case):
                       self.expect(1, "propose", "t", "--write", "secret/x=1", *with_key).stderr)
         self.assertIn("--group-key", self.expect(2, "serve", *with_key).stderr)
 
+    def test_no_plain_write_replaces_a_sealed_value_until_the_key_is_deleted(self):
+        self.group("team", "secret/*", "here/*")
+        self.serve(config='[[policy]]\nprefix = "here/"\nclass = "ephemeral"\ntime_to_live = "1h"\n')
+        key = ["--group-key", "team"]
+        early = self.out("state", "put", "secret/x", "early").strip()
+        exported = self.out("state", "export")
+        self.out("task", "add", "write", "--id", "t")
+        token = self.json("task", "claim")["token"]
+        large = "x" * (2 << 20)
+        self.out("state", "put", "secret/x", PLAIN, *key)
+        self.out("state", "put", "secret/large", "-", *key, input=large)
+        self.out("state", "put", "here/x", PLAIN, "--ephemeral", *key)
+        for words, given in ((["state", "put", "secret/x", "leak"], None),
+                             (["state", "put", "secret/x", "-"], large),
+                             (["state", "put", "secret/large", "leak"], None),
+                             (["state", "put", "here/x", "leak", "--ephemeral"], None),
+                             (["state", "import", "-"], exported),
+                             (["state", "restore", "secret/x", "--at", early], None),
+                             (["propose", "t", "--write", "secret/x=leak"], None),
+                             (["task", "done", "t", "--token", token, "--write", "secret/x=leak"],
+                              None)):
+            with self.subTest(words=words):
+                self.assertIn("delete the key first", self.expect(7, *words, input=given).stderr)
+        eve = self.attached_agent("eve")
+        eve.send({"op": "group", "id": 1,
+                  "entries": [{"op": "put", "key": name, "value": "leak"}
+                              for name in ("other", "secret/x")]})
+        self.assertEqual(eve.wait_for("settled", id=1)["reason"], "not_sealed")
+        eve.send({"op": "offer", "key": "secret/x", "value": "leak", "id": 2})
+        eve.wait_for("offered", id=2)
+        self.assertEqual(self.json("sync", "secret/x", code=4)["keys"][0]["outcome"], "rejected")
+        self.assertEqual(self.out("state", "get", "secret/x", *key), PLAIN)
+        self.out("state", "rm", "secret/x")
+        self.out("state", "put", "secret/x", "for all")
+
     def test_a_command_patches_and_swaps_what_it_can_open(self):
         self.group("team")
         self.serve(config=RULE)
