@@ -1,4 +1,4 @@
-// Cancels a task, and on request the tasks that depend on it.
+// Cancels a task, and on request the tasks that depend on it. Purges an ended one.
 
 #include <algorithm>
 #include <cstddef>
@@ -96,6 +96,36 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   Outcome outcome = ledger_.committed();
   if (ended_.bytes() > ended_bytes_max()) evict_ended();
   serve_waiters();  // its group may have room now, or an "always" task be ready
+  return outcome;
+}
+
+Outcome TaskService::purge(const Session& session, const Entry& entry, const std::string& id,
+                           const Author& author) {
+  const auto refused = [&](std::string_view why) {
+    return ledger_.refusal(entry.key, Code::kConflict, Reason::kNone,
+                           fmt::format("cannot purge the task '{}': {}", id, why));
+  };
+  if (is_open(id)) return refused("it has not ended; cancel it first");
+  if (ended_.is_pinned(id))
+    return refused(
+        "a task, a wait or its worker still needs it; let them end, or cancel its dependents");
+  const RecordPtr current = ledger_.find(entry.key);
+  const Revision version = current && current->live() ? current->version : Revision();
+  if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect);
+      expected != nullptr && expected->version != version)
+    return refused(fmt::format("its version is {}", version.value()));
+
+  std::vector<Change> changes;
+  if (const auto dead = active_.find(id); dead != active_.end()) {
+    if (auto denied = check_owner(session, entry.key, dead->second)) return *std::move(denied);
+    cancel_one(id, actor_of(session), changes);
+    changes.pop_back();  // the cancelled task's record
+  }
+  ended_.remove(id);
+  changes.push_back(forget(id));
+  ledger_.commit(std::move(changes), author);
+  Outcome outcome = ledger_.committed();
+  serve_waiters();  // a dead task may have limited its group
   return outcome;
 }
 

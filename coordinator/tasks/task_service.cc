@@ -164,11 +164,14 @@ void TaskService::evict_ended() {
   }
   const std::vector<std::string> due = ended_.take_due(
       step_.wall_millis() - step_.options().ended_task_millis, bytes_max, kEvictionsAtOnce);
-  ledger_.commit_in_chunks(due, [this](const std::string& id) {
-    done_.erase(id);
-    by_age_.erase(revision_added(ledger_.find(task_key(id)).get()));
-    return std::optional(Change{task_key(id), ledger_.system_record(std::nullopt, {})});
-  });
+  ledger_.commit_in_chunks(due,
+                           [this](const std::string& id) { return std::optional(forget(id)); });
+}
+
+Change TaskService::forget(const std::string& id) {
+  done_.erase(id);
+  by_age_.erase(revision_added(ledger_.find(task_key(id)).get()));
+  return {task_key(id), ledger_.system_record(std::nullopt, {})};
 }
 
 // The delay doubles, so that workers get past these tasks to those that free room.

@@ -105,6 +105,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome commit_change(const Task& task, Instant not_before, const Author& author);
   [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, const std::string& id,
                                const Author& author);
+  // Deletes an ended task with its history, which may have outlasted the task itself.
+  [[nodiscard]] Outcome purge(const Session& session, const Entry& entry, const std::string& id,
+                              const Author& author);
   [[nodiscard]] std::optional<Outcome> check_owner(const Session& session, const Key& named,
                                                    const Task& task,
                                                    std::string_view verb = "cancel") const;
@@ -153,6 +156,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] std::size_t retained_bytes(const Change& task) const;
   // Deletes the oldest ended tasks beyond the retention limits. Commits.
   void evict_ended();
+  // Forgets a task that has left ended_, and returns the change that deletes its record.
+  [[nodiscard]] Change forget(const std::string& id);
   void warn_of_early_eviction();
   // When the task may start, if its backoff has at most `backoff_max` left.
   [[nodiscard]] Instant start_time(const Task& task, std::int64_t backoff_max) const;

@@ -18,6 +18,7 @@
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
 #include "protocol/detached.h"
+#include "resolver/overwrite.h"
 
 namespace waggle::coord {
 namespace {
@@ -49,6 +50,7 @@ Status check_rate_permission(const Session* session, const Task& task) {
 Outcome TaskService::apply(const Session& session, const Mutation& mutation, const Author& author) {
   const Entry& entry = mutation.entries.front();
   const std::string id(task_id_of(entry.key.value()));
+  if (is_purge(entry.op)) return purge(session, entry, id, author);
   if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(session, entry, id, author);
   const auto* put = std::get_if<PutOp>(&entry.op);
   if (put == nullptr || put->type != ValueType::kRegister)

@@ -21,6 +21,7 @@
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
+#include "protocol/work_keys.h"
 #include "resolver/overwrite.h"
 #include "resolver/returned_value.h"
 
@@ -495,10 +496,11 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
     if (!is_purge(entry.op)) continue;
     if (Violation text = access_.check(session, Act::kAdminister, entry.key.value()))
       return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
-    if (is_own_key(entry.key.value()))
+    const std::string& key = entry.key.value();
+    if (is_own_key(key) && (!is_task_key(key) || key.starts_with(kTaskGroupKeys)))
       return ledger_.refusal(
           entry.key, Code::kRejected, Reason::kReserved,
-          "claims, tasks, proposals, entities, messages and profiles cannot be purged");
+          "claims, task groups, proposals, entities, messages and profiles cannot be purged");
   }
   return std::nullopt;
 }
@@ -585,10 +587,12 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (author.incarnation != mutation.incarnation)
     for (OwnThrough& own : author.own_through) own.incarnation = tag_as_client(own.incarnation);
   author.appends = mutation.kind == MutationKind::kAppend;
+  KeyspaceHandler* owner = nullptr;
   if (first.key.value().starts_with('~'))
     for (KeyspaceHandler* handler : handlers_)
-      if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
-  Outcome outcome = apply_to_keys(session, mutation, author);
+      if (owner == nullptr && handler->owns(first.key.value())) owner = handler;
+  Outcome outcome = owner != nullptr ? owner->apply(session, mutation, author)
+                                     : apply_to_keys(session, mutation, author);
   for (const Entry& entry : mutation.entries) {
     if (!outcome.changed || !is_purge(entry.op)) continue;
     values_.on_purged(entry.key);

@@ -1,5 +1,6 @@
 #include "features/tasks/ended_tasks.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace waggle {
@@ -7,6 +8,14 @@ namespace waggle {
 void EndedTasks::add(Ended task) {
   bytes_ += task.bytes;
   kept_.push_back(std::move(task));
+}
+
+void EndedTasks::remove(const std::string& id) {
+  const auto task = std::ranges::find(kept_, id, &Ended::id);
+  if (task == kept_.end()) return;
+  bytes_ -= task->bytes;
+  kept_.erase(task);
+  forget(id);
 }
 
 void EndedTasks::note_cancelled(const std::string& id, Cancelled task) {

@@ -36,6 +36,9 @@ class EndedTasks {
   // A pinned task is not deleted. Pins are counted, and may be set before the task ends.
   void pin(const std::string& id);
   void unpin(const std::string& id);
+  [[nodiscard]] bool is_pinned(const std::string& id) const { return pins_.contains(id); }
+  // Removes a task ahead of its turn, if it is kept. REQUIRES: it is not pinned.
+  void remove(const std::string& id);
   // While a cancelled task is pinned, so are its dependencies.
   void note_cancelled(const std::string& id, Cancelled task);
   [[nodiscard]] const Cancelled* find_cancelled(const std::string& id) const;
