@@ -12,6 +12,7 @@
 #include "cli/source_commit.h"
 #include "features/time_zones/time_zone.h"
 #include "ops/record_json.h"
+#include "ops/secret_masking.h"
 #include "protocol/message.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
@@ -169,6 +170,7 @@ int run(int argc, char** argv) {
     return fail_usage(entered.error().text, line->json);
   const Result<Config> config = command_config(*line);
   if (!config) return fail_usage(config.error().text, line->json);
+  if (line->run == serve) disable_secret_masking();
   return line->run(*line, *config);
 }
 

@@ -7,6 +7,7 @@
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/durations.h"
+#include "ops/secret_masking.h"
 
 namespace waggle::cli {
 namespace {
@@ -22,17 +23,17 @@ bool is_continuation_byte(char byte) {
   return (static_cast<unsigned char>(byte) & 0xc0) == 0x80;
 }
 
-// These return valid UTF-8 of at most `most` bytes.
+// These return valid UTF-8 of at most `most` bytes, with secrets masked.
 std::string start_of_text(std::string_view bytes, std::size_t most) {
-  std::string text = to_utf8(std::string(bytes.substr(0, most + 4)));
+  std::string text = to_utf8(mask_secrets(bytes).substr(0, most + 4));
   if (text.size() <= most) return text;
   while (is_continuation_byte(text[most])) --most;
   return text.substr(0, most);
 }
 
 std::string end_of_text(std::string_view bytes, std::size_t most) {
-  if (bytes.size() > most + 4) bytes.remove_prefix(bytes.size() - most - 4);
-  const std::string text = to_utf8(std::string(bytes));
+  const std::string text =
+      to_utf8(mask_secrets(bytes, bytes.size() - std::min(bytes.size(), most + 4)));
   std::size_t start = text.size() - std::min(text.size(), most);
   while (start < text.size() && is_continuation_byte(text[start])) ++start;
   return text.substr(start);

@@ -29,7 +29,8 @@ namespace waggle::cli {
 // Converts the task's "deadline" and "backoff", if they are durations, to the fields in
 // milliseconds.
 [[nodiscard]] Result<Json> with_task_durations(Json task);
-// `why` and `output` may be any bytes; the start of one and the end of the other are kept.
+// `why` and `output` may be any bytes; the start of one and the end of the other are kept, with
+// this process's secrets masked.
 [[nodiscard]] Result<std::string> task_failed_report(
     std::string_view why, bool retry, std::optional<std::int64_t> retry_after_millis = {},
     std::string_view output = {}, bool throttled = false);

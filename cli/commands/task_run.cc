@@ -39,6 +39,8 @@ constexpr std::int64_t kSlotWaitMillis = limits::kTaskStopMillis + 1'000;
 // An absent coordinator may delay the stop of a command past its deadline by only this much.
 constexpr std::int64_t kOverdueCheckMillis = 1'000;
 constexpr int kRedialPauseMillis = 200;
+// More than is stored, so that a secret is recognized even if the stored part begins within it.
+constexpr std::size_t kCapturedOutputBytes = limits::kTaskOutputBytes + (std::size_t{32} << 10);
 
 // Output that cannot be stored fails the task without a retry, which would fail the same way.
 std::string output_report(std::string output) {
@@ -201,7 +203,7 @@ class TaskWorker {
     const Result<std::string> text = input_of(taken);
     if (!text) return end_without_input(text.error());
     const bool keeps_output = line_.arguments.flag("keep_output");
-    OutputCapture output(keeps_output ? limits::kTaskBytes + 1 : 0, limits::kTaskOutputBytes);
+    OutputCapture output(keeps_output ? limits::kTaskBytes + 1 : 0, kCapturedOutputBytes);
     const int input = output.started() ? memory_file(*text) : -1;
     if (input < 0) {
       fatal_exit_code_ =

@@ -1,5 +1,6 @@
 // Tasks as a user of the library sees them.
 
+#include <cstdlib>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -35,6 +36,19 @@ BOOST_AUTO_TEST_CASE(a_dead_task_is_found_by_its_output_and_lets_an_always_task_
   BOOST_TEST(found({.why = "no space"}) == "z");
   BOOST_TEST(found({.stage = TaskStage::kOpen}) == "a");
   BOOST_TEST(found({.stage = TaskStage::kDead, .ids = "a*"}).empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_failure_masks_the_secrets_of_the_environment) {
+  setenv("MODEL_API_KEY", "sk-4f9c2b7e", 1);
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  TaskBoard board(*ada);
+  take(board.add({.title = "call", .id = "z"}));
+  take(board.run_next([](const HeldTask&, const std::stop_token&) {
+    return std::unexpected(WorkFailure{"401 for sk-4f9c2b7e", false, "key=sk-4f9c2b7e"});
+  }));
+  const std::string stored = take(hive->get_state("bees", "~task/z")).bytes;
+  BOOST_TEST((stored.contains("401 for ***") && !stored.contains("sk-4f9c2b7e")), stored);
 }
 
 BOOST_AUTO_TEST_CASE(a_schedule_adds_its_task_under_an_id_of_its_own) {

@@ -29,6 +29,31 @@ await scenario("workers run at once, and wait for what they make ready", async (
     await assert.rejects(ada.work(assert.fail, wrong), waggle.Rejected);
 });
 
+await scenario("a failure holds no part of a secret variable", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const variables = {
+    MODEL_API_KEY: "Zq/".repeat(20),
+    PGPASSWORD: 'say "hi"',
+    MAX_TOKENS: "4096",
+    ssh_key2: "first line\r\n  second line",
+    GIT_AUTHOR_NAME: "Ada Lovelace",
+    DATABASE_URL: "postgres://ada:hunter2@db:5432/a@b",
+  };
+  Object.assign(process.env, variables);
+  const failure = async (work) => {
+    const { id } = await ada.taskAdd("call", { retries: 0 });
+    await ada.work(work, { of: id });
+    swarm.errors.splice(0);
+    return (await ada.taskShow(id)).failures[0];
+  };
+  const thrown = await failure(() => assert.fail(`${variables.MODEL_API_KEY} `.repeat(500)));
+  for (const text of [thrown.why, thrown.output]) assert(/\*\*\*/.test(text) && !/Zq/.test(text));
+  const why = `${"Zq%2F".repeat(20)} say \\"hi\\" second line hunter2 4096 Ada Lovelace db:5432`;
+  const reported = await failure(({ id }) => ada.taskFail(id, { why }));
+  assert.equal(reported.why, "*** *** *** *** 4096 Ada Lovelace db:5432");
+  for (const name of Object.keys(variables)) delete process.env[name];
+});
+
 await scenario("a throttled task is free, and its delay is kept or named", async (swarm) => {
   const ada = await swarm.agent("ada");
   const failWith = async (error, retryAfter, options) => {

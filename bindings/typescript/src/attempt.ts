@@ -14,6 +14,7 @@ import {
 } from "./errors.js";
 import type { Operations } from "./generated/operations.js";
 import type { Replies } from "./generated/types.js";
+import { maskSecrets } from "./secret_masking.js";
 import type { Supervisor } from "./supervisor.js";
 import { type Input, keyedValues, valueOf } from "./values.js";
 
@@ -52,8 +53,8 @@ function describe(error: unknown): { why: string; output: string } {
     for (let one = error; one instanceof Error && stacks.length <= CAUSES_MAX; one = one.cause)
       stacks.push(one.stack);
     const text = String(error) === "[object Object]" ? JSON.stringify(error) : String(error);
-    const output = stacks.join("\nCaused by: ") || text;
-    return { why: text.slice(0, STORED_LENGTH), output: output.slice(-STORED_LENGTH) };
+    const output = maskSecrets(stacks.join("\nCaused by: ") || text);
+    return { why: maskSecrets(text).slice(0, STORED_LENGTH), output: output.slice(-STORED_LENGTH) };
   } catch {
     const why = "the work threw a value that cannot be converted to text";
     return { why, output: why };

@@ -2,6 +2,7 @@
 
 import { Denied, Rejected } from "./errors.js";
 import { type Json, type JsonObject, parseJson, toJson, wellFormed } from "./json.js";
+import { maskSecrets } from "./secret_masking.js";
 
 /** Milliseconds, or text such as "5m". */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
@@ -70,7 +71,7 @@ function convert(args: object, durations: readonly string[]): object {
       throw new Rejected("a version in depends_on is undefined; pass 0 for an absent key");
     // A failure must be reported even if its text was cut within a character.
     if ((name === "why" || name === "output") && typeof value === "string")
-      return [name, wellFormed(value)];
+      return [name, wellFormed(maskSecrets(value))];
     if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
     if (typeof value === "number" && (name === "amount" || (name === "value" && isCounter)))
       return [name, withoutRoundingError(value)];
