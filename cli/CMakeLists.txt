@@ -16,8 +16,7 @@ add_library(waggle_cli_parts STATIC ${sources})
 target_compile_definitions(waggle_cli_parts PUBLIC WAGGLE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(waggle_cli_parts
   PUBLIC waggle_api waggle_cluster waggle_http fmt::fmt Threads::Threads
-  PRIVATE waggle_commit CLI11::CLI11 tomlplusplus::tomlplusplus
-          PkgConfig::libsodium)
+  PRIVATE waggle_commit CLI11::CLI11 PkgConfig::libsodium)
 
 add_executable(waggle_cli main.cc)
 target_link_libraries(waggle_cli PRIVATE waggle_allocator waggle_cli_parts)

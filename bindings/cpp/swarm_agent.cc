@@ -14,6 +14,7 @@
 #include "bindings/cpp/proposal_view.h"
 #include "bindings/cpp/subscription_options.h"
 #include "bindings/cpp/swarm_agent_parts.h"
+#include "ops/config/client_settings.h"
 #include "protocol/decision_keys.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"
@@ -99,6 +100,11 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.key = config.key;
   options.coordinator_key = config.coordinator_key;
   options.group_keys = config.group_keys;
+  if (options.group_keys.empty()) {
+    Result<cli::ClientSettings> settings = cli::load_client_settings();
+    if (!settings) return failure_of(settings);
+    options.group_keys = std::move(settings->group_keys);
+  }
   options.store_key = config.store_key;
   options.swarm = SwarmId(config.swarm);
   options.agent = AgentId(config.agent);
@@ -124,7 +130,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   parts->drain_timeout = config.drain_timeout;
   parts->claim_timeout = Millis{bounded(config.claim_timeout).count()};
   parts->batches = config.interval.has_value();
-  parts->has_group_keys = !config.group_keys.empty();
+  parts->has_group_keys = !options.group_keys.empty();
   if (config.interval) options.interval = to_interval_options(*config.interval);
   std::shared_ptr<Leaders> leaders;
   if (events.on_leader) {

@@ -1,5 +1,6 @@
 // Sealed values through the public API: what the agents of a group share and nobody else reads.
 
+#include <cstdlib>
 #include <fstream>
 #include <iterator>
 #include <mutex>
@@ -71,6 +72,16 @@ BOOST_AUTO_TEST_CASE(agents_of_the_group_read_what_others_and_the_coordinator_ca
       take(unchecked(outsider->commit(WriteGroup().put("secret/nest", "here"), kPatience)));
   BOOST_TEST((plain.code == StatusCode::kDenied));
   BOOST_TEST(plain.reason == "not_sealed");
+}
+
+BOOST_AUTO_TEST_CASE(an_agent_without_group_keys_takes_those_of_the_users_settings) {
+  const Group group;
+  setenv("WAGGLE_GROUP_KEYS", group.key.c_str(), 1);
+  auto opened = SwarmAgent::open(member(*group.hive, "one"));
+  unsetenv("WAGGLE_GROUP_KEYS");
+  const auto one = take(std::move(opened));
+  committed(one->commit(WriteGroup().put("secret/nest", kPlain), kPatience));
+  BOOST_TEST((take(group.hive->get_state("bees", "secret/nest")).content == ContentKind::kSealed));
 }
 
 BOOST_AUTO_TEST_CASE(patches_updates_and_conditions_work_on_what_was_opened) {

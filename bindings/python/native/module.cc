@@ -3,7 +3,25 @@
 #include "base/glob.h"
 #include "bindings/python/native/plain_calls.h"
 #include "bindings/python/native/support.h"
+#include "ops/config/client_settings.h"
 #include "ops/durations.h"
+#include "ops/secret_masking.h"
+#include "runtime/io/addresses/endpoint.h"
+
+namespace waggle::python {
+namespace {
+
+py::dict user_settings() {
+  using namespace pybind11::literals;
+  const cli::ClientSettings settings = value_or_throw(cli::load_client_settings());
+  return py::dict("coordinator"_a = settings.coordinator, "swarm"_a = settings.swarm,
+                  "timeout_ms"_a = settings.timeout_given ? settings.timeout_millis : 0,
+                  "key"_a = settings.key, "coordinator_key"_a = settings.coordinator_key,
+                  "group_keys"_a = settings.group_keys);
+}
+
+}  // namespace
+}  // namespace waggle::python
 
 PYBIND11_MODULE(_native, module) {
   using namespace waggle::python;
@@ -23,6 +41,10 @@ PYBIND11_MODULE(_native, module) {
   module.def("duration_millis", [](const std::string& text) {
     return value_or_throw(waggle::cli::parse_duration(text));
   });
+  module.def("coordinator_or_default", &waggle::coordinator_or_default);
+  module.def("user_settings", &user_settings);
+  module.def("mask_secrets",
+             [](const std::string& text) { return py::bytes(waggle::cli::mask_secrets(text)); });
   module.def("start_call", &start_call);
   bind_simulation(module);
   bind_agent(module);

@@ -11,6 +11,7 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any, TypeAlias, TypeVar
 
+from . import _native
 from ._callers import new_caller
 from ._feeds import AreaFeed, StateRequestFeed
 from ._pool import Pool, StopEvent
@@ -42,20 +43,29 @@ def _designed_wait(call: Call) -> Any:
 
 
 def connection_options(coordinator: str | SwarmCoordinator | None, swarm: str | None,
-                       timeout: Duration | None, key: Path, coordinator_key: Path,
-                       group_keys: Sequence[Path]) -> dict[str, Any]:
-    """The options that native agents and clients share, with their defaults."""
+                       timeout: Duration | None, key: Path | None, coordinator_key: Path | None,
+                       group_keys: Sequence[Path] | None) -> dict[str, Any]:
+    """The options that native agents and clients share. The user's settings are the defaults."""
+    options = _native.user_settings()
     if isinstance(coordinator, SwarmCoordinator):
+        # The user's keys are for another coordinator.
+        options.update(key="", coordinator_key="")
         coordinator = coordinator.endpoint
+    options["coordinator"] = coordinator or options["coordinator"]
+    options["endpoint"] = _native.coordinator_or_default(options["coordinator"])
+    options["swarm"] = swarm or options["swarm"]
+    if timeout is None and options["timeout_ms"]:
+        timeout = options["timeout_ms"] / 1000
     limit = seconds(DEFAULT_TIMEOUT if timeout is None else timeout)
     if not 0 < limit <= 86_400:
         raise ValueError("timeout must be above 0 and at most one day")
-    return {
-        "coordinator": coordinator or os.getenv("WAGGLE_COORDINATOR") or "tcp://127.0.0.1:4600",
-        "swarm": swarm or os.getenv("WAGGLE_SWARM") or "default",
-        "timeout_ms": round(limit * 1000), "timeout_measures_silence": timeout is None,
-        "key": os.path.expanduser(key), "coordinator_key": os.path.expanduser(coordinator_key),
-        "group_keys": [os.path.expanduser(path) for path in group_keys]}
+    options.update(timeout_ms=round(limit * 1000), timeout_measures_silence=timeout is None)
+    for name, file in (("key", key), ("coordinator_key", coordinator_key)):
+        if file is not None:
+            options[name] = os.path.expanduser(file)
+    if group_keys is not None:
+        options["group_keys"] = [os.path.expanduser(path) for path in group_keys]
+    return options
 
 
 class _CallBuilder(Operations[Call]):
@@ -68,8 +78,9 @@ class AgentBase(FileOperations[R]):
         self, id: str, coordinator: str | SwarmCoordinator | None = None, *,
         swarm: str | None = None, data: Path = "", observer: bool = False,
         subscribe: Sequence[str] | None = None, offline: bool = False,
-        timeout: Duration | None = None, key: Path = "", coordinator_key: Path = "",
-        store_key: Path = "", group_keys: Sequence[Path] = (), accept_new_store: bool = False,
+        timeout: Duration | None = None, key: Path | None = None,
+        coordinator_key: Path | None = None, store_key: Path = "",
+        group_keys: Sequence[Path] | None = None, accept_new_store: bool = False,
         interval: Interval | bool | None = None, any_instance: bool = False,
         on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
         on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
@@ -77,7 +88,7 @@ class AgentBase(FileOperations[R]):
         """Joins a swarm. docs/clients/python.md describes the options."""
         self._connection = connection_options(coordinator, swarm, timeout, key, coordinator_key,
                                               group_keys)
-        self.endpoint: str = self._connection["coordinator"]
+        self.endpoint: str = self._connection["endpoint"]
         self.swarm: str = self._connection["swarm"]
         self.timeout: float = self._connection["timeout_ms"] / 1000
         if any_instance and data:

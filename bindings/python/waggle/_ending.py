@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from . import _native
 from ._session import failure_of
 from .claims import Task
 from .errors import PermanentFailure, Throttled, Unavailable, WaggleError, error_from
@@ -155,15 +156,20 @@ class Ending:
         self._on_outcome()
 
 
+def _masked(text: str) -> str:
+    """The library masks too, but would not recognize a secret that was cut short here."""
+    return _native.mask_secrets(text.encode(errors="surrogatepass")).decode(errors="surrogatepass")
+
+
 def _describe(error: BaseException) -> str:
     try:
-        return repr(error)[:_STORED_LENGTH]
+        return _masked(repr(error))[:_STORED_LENGTH]
     except Exception:
         return type(error).__name__
 
 
 def _traceback(error: BaseException) -> str | None:
     try:
-        return "".join(traceback.format_exception(error))[-_STORED_LENGTH:]
+        return _masked("".join(traceback.format_exception(error)))[-_STORED_LENGTH:]
     except Exception:
         return None

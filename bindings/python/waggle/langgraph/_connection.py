@@ -29,9 +29,9 @@ class ConnectionOptions(TypedDict, total=False):
 
     swarm: str | None
     timeout: Duration | None
-    key: Path
-    coordinator_key: Path
-    group_keys: Sequence[Path]
+    key: Path | None
+    coordinator_key: Path | None
+    group_keys: Sequence[Path] | None
     prefix: str
 
 
@@ -39,8 +39,9 @@ class Connection(Operations[Reply]):
     """Thread-safe. It connects at the first call, and again in a forked child."""
 
     def __init__(self, coordinator: Coordinator, *, swarm: str | None = None,
-                 timeout: Duration | None = None, key: Path = "", coordinator_key: Path = "",
-                 group_keys: Sequence[Path] = (), prefix: str = "langgraph/") -> None:
+                 timeout: Duration | None = None, key: Path | None = None,
+                 coordinator_key: Path | None = None, group_keys: Sequence[Path] | None = None,
+                 prefix: str = "langgraph/") -> None:
         if (not prefix.strip("/") or prefix.startswith("~") or "*" in prefix or "?" in prefix
                 or len(prefix.encode()) > _PREFIX_BYTES_MAX):
             raise Rejected(f"the prefix must have 1 to {_PREFIX_BYTES_MAX} bytes, no * or ?, and "

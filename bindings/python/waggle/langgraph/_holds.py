@@ -361,4 +361,4 @@ class Holds:
             _holds.set({scope: one for scope, one in _holds.get().items() if one is not held})
 
     def _scope(self, key: str) -> Scope:
-        return self._connection.options["coordinator"], self._connection.options["swarm"], key
+        return self._connection.options["endpoint"], self._connection.options["swarm"], key

@@ -1,4 +1,4 @@
-#include "cli/config/toml_limits.h"
+#include "ops/config/toml_limits.h"
 
 #include <algorithm>
 

@@ -6,8 +6,9 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-#include "cli/config/config.h"
+#include "ops/config/config_file.h"
 
 namespace waggle::cli {
 namespace {
@@ -25,6 +26,13 @@ std::string below(const char* variable, const char* in_home, const char* rest) {
 
 std::string default_config_path() {
   return below("XDG_CONFIG_HOME", ".config", "waggle/waggle.toml");
+}
+
+std::string user_config_path() {
+  if (const char* named = std::getenv("WAGGLE_CONFIG"); named != nullptr && *named != '\0')
+    return named;
+  const std::string file = default_config_path();
+  return access(file.c_str(), F_OK) == 0 ? file : std::string();
 }
 
 std::string default_data_directory() {

@@ -14,8 +14,8 @@
 #define TOML_ASSERT(condition) static_cast<void>(0)
 #include <toml++/toml.h>
 
-#include "cli/config/config.h"
-#include "cli/config/toml_limits.h"
+#include "ops/config/config_file.h"
+#include "ops/config/toml_limits.h"
 
 namespace waggle::cli {
 namespace {

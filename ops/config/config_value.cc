@@ -1,4 +1,4 @@
-#include "cli/config/config_value.h"
+#include "ops/config/config_value.h"
 
 #include <algorithm>
 #include <charconv>
