@@ -169,6 +169,7 @@ void Peer::join_channel(const ZmqContext& context, const std::string& endpoint) 
   const Result<Endpoint> channel = broadcast_endpoint(endpoint_of(endpoint), welcome_.channel);
   if (!channel) throw std::runtime_error(channel.error().text);
   sub_ = open_socket(context, zmq::socket_type::sub);
+  sub_.dial_with_password_of(welcome_.channel);
   if (!sub_.connect(*channel)) throw std::runtime_error("can't dial the channel");
   sub_.subscribe("");
   sub_.subscribe(nonce_topic(welcome_.nonce));

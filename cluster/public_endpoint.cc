@@ -16,7 +16,8 @@ Status PublicEndpoint::listen(const Endpoint& endpoint) {
                                                .admission = &node_.keys->admission(),
                                                .relays = {.accepted = node_.runtime.accept_relays,
                                                           .redirects = true,
-                                                          .on_refusal = node_.runtime.on_alarm}});
+                                                          .on_refusal = node_.runtime.on_alarm},
+                                               .users = node_.runtime.users});
   if (!opened) return std::unexpected(opened.error());
   sockets_ = std::move(*opened);
   bound_ = sockets_->endpoint().text();

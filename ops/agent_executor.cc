@@ -9,6 +9,7 @@
 #include "base/mutex.h"
 #include "ops/agent_events.h"
 #include "protocol/all_calls.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -64,7 +65,7 @@ AgentExecutor::AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_m
       queue_(kQueuedChangeBytesMax, std::move(hosting.wake)),
       scheduler_(scheduler_hooks()),
       requests_(callbacks_, std::bind_front(&AgentExecutor::end_request, this)),
-      link_(options_.coordinator, callbacks_, runtime_, requests_,
+      link_(coordinator_or_default(options_.coordinator), callbacks_, runtime_, requests_,
             {.on_reason = std::bind_front(&CallScheduler::set_offline, &scheduler_),
              .on_offline = [this] { direct_.release_all(); }}),
       direct_(options_, runtime_, requests_, link_,

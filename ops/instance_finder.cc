@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "protocol/instance.h"
 #include "protocol/messages/session.h"
+#include "runtime/io/addresses/endpoint.h"
 #include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
@@ -93,7 +94,8 @@ bool InstanceFinder::try_lock(const AgentId& id) {
   unlock();
   const std::string name =
       "waggle-mcp-" +
-      to_hex(hash128(fmt::format("{} {} {}", options_.coordinator, options_.swarm, id.value())));
+      to_hex(hash128(fmt::format("{} {} {}", coordinator_or_default(options_.coordinator),
+                                 options_.swarm, id.value())));
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::ranges::copy(name, &address.sun_path[1]);

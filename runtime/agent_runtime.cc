@@ -246,6 +246,7 @@ Result<ZmqAgentTransport::Options> socket_options(const AgentRuntimeOptions& opt
             options.coordinator));
   sockets.coordinator = dial->front();
   sockets.other_nodes.assign(dial->begin() + 1, dial->end());
+  sockets.default_address = options.coordinator.empty();
   sockets.keys = std::move(*keys);
   sockets.explain = options.explain || sockets.keys != nullptr;
   return sockets;

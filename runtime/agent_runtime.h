@@ -40,7 +40,7 @@ class AgentLoop {
 };
 
 struct AgentRuntimeOptions {
-  std::string coordinator = "tcp://127.0.0.1:4600";
+  std::string coordinator;  // see coordinator_or_default()
   // Files of this agent's secret key and of the coordinator's public key (runtime/io/keys/keys.h);
   // both or none.
   std::string key;

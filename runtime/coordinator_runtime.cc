@@ -206,6 +206,7 @@ Status CoordinatorRuntime::Parts::open_sockets() {
   sockets.local = &local;
   sockets.key = keys->secret();
   sockets.admission = &keys->admission();
+  sockets.users = options.users;
   sockets.peer_queue_bytes = options.peer_queue_bytes;
   sockets.accepts_links = options.shard != nullptr;
   sockets.relays.accepted = options.accept_relays;

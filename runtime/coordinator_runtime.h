@@ -29,6 +29,7 @@
 #include "coordinator/coordinator.h"
 #include "memory/log/history_limits.h"
 #include "runtime/io/local_peers.h"
+#include "runtime/io/local_users.h"
 #include "runtime/server.h"
 
 namespace waggle {
@@ -38,6 +39,7 @@ struct ShardBinding;
 struct CoordinatorRuntimeOptions {
   std::string listen = "tcp://127.0.0.1:4600";
   bool allow_remote = false;  // without keys too
+  LocalUsers users;           // who may connect to a local endpoint without keys
   // With a secret key (runtime/io/keys/keys.h) every connection is encrypted, and only keys of the
   // file `authorized_keys` are let in; it may be absent at first. Empty: no keys.
   std::string key;

@@ -21,12 +21,14 @@ class SocketPort final : public MessagePort {
  public:
   explicit SocketPort(std::string name) : name_(std::move(name)) {}
 
-  [[nodiscard]] Status open(const std::vector<Endpoint>& nodes, const LinkKeysPtr& keys) {
+  [[nodiscard]] Status open(const std::vector<Endpoint>& nodes, const LinkKeysPtr& keys,
+                            bool default_address) {
     ZmqAgentTransport::Options options;
     options.coordinator = nodes.front();
     options.other_nodes.assign(nodes.begin() + 1, nodes.end());
     options.keys = keys;
     options.explain = true;
+    options.default_address = default_address;
     Result<std::unique_ptr<ZmqAgentTransport>> transport =
         ZmqAgentTransport::open(context_, options);
     if (!transport) return std::unexpected(std::move(transport.error()));
@@ -107,7 +109,7 @@ Result<std::unique_ptr<MessagePort>> dial_port(const std::string& coordinator,
   Result<std::vector<Endpoint>> nodes = parse_dial_list(*address);
   if (!nodes) return std::unexpected(std::move(nodes.error()));
   auto port = std::make_unique<SocketPort>(*address);
-  if (Status opened = port->open(*nodes, keys); !opened)
+  if (Status opened = port->open(*nodes, keys, coordinator.empty()); !opened)
     return std::unexpected(std::move(opened.error()));
   return std::unique_ptr<MessagePort>(std::move(port));
 }

@@ -17,8 +17,13 @@ enum class CheckStatus : std::uint8_t { kOk, kWarning, kCritical };
 [[nodiscard]] std::string_view to_text(CheckStatus status);
 
 struct HealthCheck {
+  // A mistake in an access file usually reaches every node, and they all still serve.
+  [[nodiscard]] bool stops_service() const {
+    return status == CheckStatus::kCritical && category != "security";
+  }
+
   std::string name;
-  std::string category;  // "availability", "consistency", "performance" or "resources"
+  std::string category;  // "availability", "consistency", "performance", "resources" or "security"
   CheckStatus status = CheckStatus::kOk;
   std::string evidence;
   std::string remedy;  // what to do if the check fails
@@ -41,9 +46,9 @@ struct Observation {
 
   MetricSet metrics;
   std::vector<HealthCheck> checks;
-  bool live = true;              // false if the process is stuck
-  bool ready = true;             // a critical check also makes the server unready
-  std::int64_t wall_millis = 0;  // when it was sampled
+  bool live = true;                                   // false if the process is stuck
+  bool ready = true;                                  // see also HealthCheck::stops_service()
+  std::int64_t wall_millis = 0;                       // when it was sampled
   std::map<MetricLabels, MetricHistory> histories{};  // of each part
   std::uint64_t state_bytes = 0;                      // of one coordinator; not merged
 };

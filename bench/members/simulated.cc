@@ -235,6 +235,7 @@ class SimulatedMembers final : public MemberHost {
       cursor_ = {welcome.epoch, welcome.head};
       const Endpoint channel = value_or_throw(broadcast_endpoint(coordinator_, welcome.channel));
       send_frame(link_->broadcasts, kSubscribeToAll);
+      link_->broadcasts.dial_with_password_of(welcome.channel);
       value_or_throw(link_->broadcasts.connect(channel));
     }
     members_[index].session = welcome.session;

@@ -33,6 +33,7 @@
 #include "protocol/calls/link.h"
 #include "protocol/event.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle {
 
@@ -45,10 +46,11 @@ namespace waggle {
 class AgentDesk {
  public:
   // `coordinator`: the address, for what is said of the link.
-  AgentDesk(AgentEvents events, std::shared_ptr<AgentWarnings> warnings, std::string coordinator)
+  AgentDesk(AgentEvents events, std::shared_ptr<AgentWarnings> warnings,
+            std::string_view coordinator)
       : warnings_(std::move(warnings)),
         events_(std::move(events)),
-        coordinator_(std::move(coordinator)),
+        coordinator_(coordinator_or_default(coordinator)),
         scheduler_(scheduler_hooks()) {}
 
   // Call this on the options before the runtime is opened.

@@ -39,6 +39,8 @@ namespace waggle::cli {
 [[nodiscard]] inline std::vector<Parameter> server_process_parameters() {
   using enum ParameterType;
   return {
+      {"coordinator.allowed_users", kString, "--allowed-users USER,...",
+       "Further Unix users to serve without keys or tokens [WAGGLE_ALLOWED_USERS]"},
       {"coordinator.io_threads", kString, "--io-threads N",
        "Number of network threads [WAGGLE_IO_THREADS, one for every two cores]"},
       Parameter{"log.level", kString, "--log-level", "Lowest level to log [WAGGLE_LOG_LEVEL, info]"}

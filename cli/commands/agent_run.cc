@@ -42,6 +42,7 @@
 #include "protocol/calls/writes.h"
 #include "protocol/instance.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -106,7 +107,7 @@ class AgentProgram {
     Json hello = event_json("hello", {});
     hello.set("contract", kContract).set("version", WAGGLE_VERSION);
     hello.set("swarm", config_.swarm).set("agent", args_.id).set("role", to_text(options.role));
-    hello.set("coordinator", config_.coordinator);
+    hello.set("coordinator", coordinator_or_default(config_.coordinator));
     hello.set("data", options.data.empty() ? Json() : Json(options.data));
     out_.add(hello.set("pid", static_cast<std::int64_t>(getpid())));
   }

@@ -36,8 +36,12 @@ Result<RelayOptions> read_relay_options(const CommandLine& line, const Config& c
   if (!address) return std::unexpected(address.error());
   const auto coordinators = parse_dial_list(*address);
   if (!coordinators) return std::unexpected(coordinators.error());
+  const Result<LocalUsers> users = LocalUsers::named(config.allowed_users);
+  if (!users) return std::unexpected(users.error());
   options.coordinators = *coordinators;
+  options.default_address = config.coordinator.empty();
   options.listen = *listen;
+  options.users = *users;
   options.keys = *keys;
   options.channel_port_low = config.broadcast_port_low;
   options.channel_port_high = config.broadcast_port_high;
@@ -47,12 +51,13 @@ Result<RelayOptions> read_relay_options(const CommandLine& line, const Config& c
 }
 
 std::string relay_ready_line(const Endpoint& bound, const Config& config, bool json) {
+  const std::string coordinator = coordinator_or_default(config.coordinator);
   if (!json)
     return fmt::format("waggle {} relay ready on {}, coordinator {}\n", WAGGLE_VERSION,
-                       bound.text(), config.coordinator);
+                       bound.text(), coordinator);
   Json out;
   out.set("event", "ready").set("contract", kContract).set("version", WAGGLE_VERSION);
-  out.set("endpoint", bound.text()).set("coordinator", config.coordinator);
+  out.set("endpoint", bound.text()).set("coordinator", coordinator);
   return out.set("pid", static_cast<std::int64_t>(getpid())).dump() + '\n';
 }
 

@@ -141,6 +141,9 @@ std::expected<ServeSettings, int> read_serve_settings(const CommandLine& line, c
     return std::unexpected(fail_usage(usage.error().text, line.json));
   if (const Status valid = check_listen_address(config, options, missing); !valid)
     return std::unexpected(fail(valid.error(), line.json));
+  Result<LocalUsers> users = LocalUsers::named(config.allowed_users);
+  if (!users) return std::unexpected(fail_usage(users.error().text, line.json));
+  options.users = *std::move(users);
   auto http = read_http_settings(line, config, missing);
   if (!http) return std::unexpected(fail(http.error(), line.json));
   cluster::ClusterOptions cluster = config.cluster;

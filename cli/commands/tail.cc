@@ -26,6 +26,7 @@
 #include "protocol/calls/link.h"
 #include "protocol/messages/session.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/io/addresses/endpoint.h"
 #include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
@@ -66,8 +67,8 @@ class Tail {
         exit != kExitDone)
       return exit;
     if (since) told_ = *since;
-    say(fmt::format("following swarm '{}' at {} from {}", config_.swarm, config_.coordinator,
-                    to_text(told_)));
+    say(fmt::format("following swarm '{}' at {} from {}", config_.swarm,
+                    coordinator_or_default(config_.coordinator), to_text(told_)));
     if (since) client_.swap(*client);
     client->reset();
     if (const Status fetched = since ? fetch() : Status(); !fetched)
@@ -87,9 +88,10 @@ class Tail {
                             deadline - std::chrono::steady_clock::now())
                             .count();
       if (left <= 0)
-        return fail({Code::kUnavailable, fmt::format("timed out following swarm '{}' at {}: {}; "
-                                                     "check that its broadcast port is reachable",
-                                                     config_.swarm, config_.coordinator, why)},
+        return fail({Code::kUnavailable,
+                     fmt::format("timed out following swarm '{}' at {}: {}; "
+                                 "check that its broadcast port is reachable",
+                                 config_.swarm, coordinator_or_default(config_.coordinator), why)},
                     line_.json);
       pollfd fds[] = {{signals_.fd(), POLLIN, 0}, {queue_.fd(), POLLIN, 0}};
       if (poll(fds, 2, static_cast<int>(left)) <= 0) continue;

@@ -19,6 +19,7 @@
 #include "ops/queries/history.h"
 #include "ops/record_json.h"
 #include "protocol/messages/session.h"
+#include "runtime/io/addresses/endpoint.h"
 #include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
@@ -152,8 +153,8 @@ int tail_every_change(const CommandLine& line, const Config& config) {
   Result<Cursor> from = Cursor{(*client)->welcome().epoch, (*client)->welcome().head};
   if (!line.follow.cursor.empty()) from = (*client)->parse_cursor(line.follow.cursor);
   if (!from) return fail_usage("--from: " + from.error().text, line.json);
-  say(fmt::format("following swarm '{}' at {} from {}", config.swarm, config.coordinator,
-                  to_text(*from)));
+  say(fmt::format("following swarm '{}' at {} from {}", config.swarm,
+                  coordinator_or_default(config.coordinator), to_text(*from)));
   ClientExecutor executor(**client, client_options(config));
   return LogTail(line, executor, signals, *from).run();
 }

@@ -130,6 +130,10 @@ const Setting kSettings[] = {
      "Port range for broadcast sockets; each swarm uses one port. [0, 0] picks free ports and\n"
      "reuses them after a restart where possible.",
      set_ports},
+    {"coordinator", "allowed_users", "WAGGLE_ALLOWED_USERS", "[]",
+     "Unix users that a coordinator or relay serves without keys or tokens, besides its own user\n"
+     "and root. Give names, numeric ids, or \"*\" for everyone.",
+     set_allowed_users},
     {"coordinator", "accept_relays", "WAGGLE_ACCEPT_RELAYS", "[]",
      "Names of the relays that may connect. With keys, these are the agent names of authorized\n"
      "keys. A relay is trusted to speak for every agent.",
@@ -155,13 +159,13 @@ const Setting kSettings[] = {
      }},
     {"coordinator", "key", "WAGGLE_SERVE_KEY", "\"\"",
      "The coordinator's secret key file, from `waggle keys new`. Encrypts all connections and\n"
-     "admits only authorized keys. Without it, anyone who can reach the endpoint can connect.",
+     "admits only authorized keys. Without it, see `allowed_users`.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.serve_key, raw, "/etc/waggle/coordinator.key");
      }},
     {"coordinator", "authorized_keys", "WAGGLE_AUTHORIZED_KEYS", "\"\"",
-     "File of public keys that may connect, managed with `waggle keys authorize`. Reloaded on\n"
-     "SIGHUP. Default: authorized_keys in the directory of the coordinator's key.",
+     "File of public keys that may connect, managed with `waggle keys authorize`. Reloaded when\n"
+     "it changes. Default: authorized_keys in the directory of the coordinator's key.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.authorized_keys, raw, "/etc/waggle/authorized_keys");
      }},
@@ -179,8 +183,8 @@ const Setting kSettings[] = {
      }},
 
     {"coordinator", "access_rules", "WAGGLE_ACCESS_RULES", "\"\"",
-     "File of [[rule]] sections that grant permissions. Reloaded on SIGHUP. Default: every\n"
-     "connected client has all permissions.",
+     "File of [[rule]] sections that grant permissions. Reloaded when it changes. Default:\n"
+     "every connected client has all permissions.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.access_rules, raw, "/etc/waggle/access.toml");
      }},
@@ -312,14 +316,14 @@ const Setting kSettings[] = {
      "ADDRESS:PORT for the dashboard, the HTTP API, metrics and health checks. Default: no HTTP.",
      set_http_listen},
     {"http", "tokens", "WAGGLE_HTTP_TOKENS", "\"\"",
-     "File of bearer tokens, managed with `waggle token`. Required if the coordinator has a key\n"
-     "or the HTTP address is not loopback. Reloaded on SIGHUP.",
+     "File of bearer tokens, managed with `waggle token`. Required if the coordinator has a key,\n"
+     "the HTTP address is not loopback, or a proxy forwards requests. Reloaded when it changes.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.http.tokens, raw, "/etc/waggle/tokens");
      }},
     {"http", "tls_cert", "WAGGLE_HTTP_TLS_CERT", "\"\"",
      "PEM certificate chain for HTTPS. A non-loopback address requires it or `waggle serve\n"
-     "--http-insecure`. Reloaded on SIGHUP.",
+     "--http-insecure`. Reloaded when it changes.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.http.tls_cert, raw, "/etc/waggle/cert.pem");
      }},
@@ -330,7 +334,7 @@ const Setting kSettings[] = {
      }},
     {"http", "allowed_hosts", "WAGGLE_HTTP_ALLOWED_HOSTS", "[]",
      "DNS names accepted in the Host header, besides localhost and IP addresses. In the\n"
-     "environment, separate names with commas.",
+     "environment, separate names with commas. Requires `tokens`.",
      set_http_allowed_hosts},
     {"http", "allowed_origins", "WAGGLE_HTTP_ALLOWED_ORIGINS", "[]",
      "Origins whose web pages may call the API (CORS), such as \"https://app.example\". In the\n"
@@ -427,7 +431,8 @@ const Setting kSettings[] = {
      }},
 
     {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
-     "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.",
+     "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.\n"
+     "Unless it is set, commands refuse a coordinator that another person runs.",
      [](Config& config, const RawValue& raw) {
        return set_text(config.coordinator, raw, kEndpointExample, check_coordinator_address);
      }},
@@ -606,7 +611,8 @@ std::string Config::authorized_keys_file() const {
 
 std::vector<std::pair<std::string, std::string>> environment_of(const Config& config) {
   std::vector<std::pair<std::string, std::string>> out = {
-      {"WAGGLE_SWARM", config.swarm}, {"WAGGLE_COORDINATOR", config.coordinator}};
+      {"WAGGLE_SWARM", config.swarm},
+      {"WAGGLE_COORDINATOR", coordinator_or_default(config.coordinator)}};
   if (!config.key.empty()) out.emplace_back("WAGGLE_KEY", config.key);
   if (!config.coordinator_key.empty())
     out.emplace_back("WAGGLE_COORDINATOR_KEY", config.coordinator_key);
@@ -644,6 +650,10 @@ Result<Config> load_config(const std::optional<std::string>& path, std::string* 
       if (const Status set = apply_setting(name, value, config); !set)
         return failed(Code::kRejected,
                       "section [waggle] of git's configuration: " + set.error().text);
+    // `guard install` stores the address even if the user gave none.
+    if (repository.contains("client.coordinator") && !repository.contains("client.key") &&
+        config.coordinator == kDefaultCoordinator)
+      config.coordinator.clear();
     return {};
   };
   if (const Status applied = path ? apply_repository() : Status(); !applied)

@@ -45,6 +45,7 @@ struct Config {
   std::string access_log;                 // file; empty: none
   std::string access_rules;               // file; empty: everybody may everything
   std::vector<std::string> accept_relays;
+  std::vector<std::string> allowed_users;
   int io_threads = 0;  // 0: by the number of cores
   // [limits]
   std::uint64_t state_bytes_max = std::uint64_t{1} << 30;
@@ -77,7 +78,7 @@ struct Config {
   // [[schedule]]
   std::vector<Schedule> schedules;
   // [client]
-  std::string coordinator = "tcp://127.0.0.1:4600";
+  std::string coordinator;  // see coordinator_or_default()
   std::string swarm = "default";
   std::int64_t timeout_millis = 5'000;
   bool timeout_given = false;

@@ -67,6 +67,13 @@ Status set_accept_relays(Config& config, const RawValue& raw) {
                    "names of relays without wildcards, such as \"relay\"");
 }
 
+Status set_allowed_users(Config& config, const RawValue& raw) {
+  const auto parse_user = [](std::string_view text) {
+    return text.empty() ? std::nullopt : std::optional(std::string(text));
+  };
+  return set_names(config.allowed_users, raw, parse_user, R"(users such as "ada" or "1001")");
+}
+
 Status set_log_level(Config& config, const RawValue& raw) {
   const std::vector<std::string> names(kLogLevelNames.begin(), kLogLevelNames.end());
   std::string name;

@@ -10,6 +10,7 @@
 #include "cli/guard/shell_text.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli::guard {
 namespace {
@@ -44,8 +45,8 @@ Status check_shared_settings(const Worktree& worktree, const Config& config) {
   const NamedSettings stored = read_settings(worktree, true);
   const NamedSettings inherited =
       worktree.superproject ? read_settings(*worktree.superproject, true) : NamedSettings();
-  for (const auto& [name, value] :
-       NamedSettings{{"swarm", config.swarm}, {"coordinator", config.coordinator}}) {
+  for (const auto& [name, value] : NamedSettings{
+           {"swarm", config.swarm}, {"coordinator", coordinator_or_default(config.coordinator)}}) {
     const auto earlier = stored.find("client." + name);
     if (earlier == stored.end() || earlier->second == value) continue;
     if (inherited.contains(earlier->first) || (name == "swarm" && worktree.is_linked()))
@@ -104,7 +105,9 @@ NamedSettings read_settings(const Worktree& worktree, bool for_guard) {
 Status store_settings(const Worktree& worktree, const std::string& agent, const Config& config) {
   Status done = check_shared_settings(worktree, config);
   if (done) done = store_shared_setting(worktree, "swarm", config.swarm);
-  if (done) done = store_shared_setting(worktree, "coordinator", config.coordinator);
+  if (done)
+    done =
+        store_shared_setting(worktree, "coordinator", coordinator_or_default(config.coordinator));
   if (done && !agent.empty()) done = replace_file(agent_file(worktree), agent + '\n');
   if (!done) return done;
   if (config.key.empty() || config.coordinator_key.empty()) return remove_file(keys_file(worktree));

@@ -58,6 +58,17 @@ std::string logged_path(const RequestHead& request) {
   return printable(request.target.substr(0, request.target.find('?')), 128);
 }
 
+// A proxy's connection says nothing about the user behind it.
+Status check_without_token(const Connection& connection, const LocalUsers& users) {
+  for (const auto& [name, value] : connection.request().headers)
+    if (name.starts_with("x-forwarded-") || name == "forwarded" || name == "via" ||
+        name == "x-real-ip")
+      return failed(Code::kDenied,
+                    "a request through a proxy needs a token; create one with `waggle token new "
+                    "AGENT --tokens FILE`, and start the server with --http-tokens FILE");
+  return users.admit(connection.user());
+}
+
 Response serve_file(const RequestHead& request, const Asset& asset) {
   Response file{200, std::string(asset.content_type), std::string(asset.body)};
   const std::string tag = fmt::format("\"{}\"", to_hex(hash128(file.body)));
@@ -150,7 +161,12 @@ Response Gateway::respond(Connection& connection) {
   std::string& path = target->path;
   if (request.headers.contains("waggle-upload") && path.starts_with(kUploadedPrefix))
     path.replace(0, kUploadedPrefix.size(), "/v1/");
-  const Result<IdentityPtr> who = permissions()->authenticate(request);
+  Result<IdentityPtr> who = permissions()->authenticate(request);
+  const bool anonymous = who && *who == nullptr;
+  if (Status local =
+          anonymous ? check_without_token(connection, options_.settings.users) : Status();
+      !local)
+    who = std::unexpected(std::move(local.error()));
 
   if (is_probe) {
     // OPTIONS is the default method of HAProxy's checks.
@@ -161,7 +177,7 @@ Response Gateway::respond(Connection& connection) {
   const auto asset = std::ranges::find(assets, path, &Asset::path);
   if (asset != assets.end())
     return is_get(request) ? serve_file(request, *asset) : wrong_method("GET, HEAD");
-  if (!who) return deny(connection, 401, who.error());
+  if (!who) return deny(connection, anonymous ? status_of(who.error().code) : 401, who.error());
   Result<Caller> caller = make_caller(connection, *who, target->query);
   if (!caller) return deny(connection, status_of(caller.error().code), caller.error());
   return serve_api(connection, *std::move(caller), *target);
@@ -328,7 +344,8 @@ Response Gateway::serve_probe(const Result<IdentityPtr>& who, const Target& targ
   }
   Observation seen = options_.backend.observe();
   Reply reply = health_reply(seen.checks);
-  const bool ready = seen.live && seen.ready && reply.ok() && serves;
+  const bool ready = seen.live && seen.ready && serves &&
+                     std::ranges::none_of(seen.checks, &HealthCheck::stops_service);
   const bool passed = readiness ? ready : seen.live;
   if (!who || !filter_metrics(*who, seen.metrics)) {
     reply.body.erase("checks");

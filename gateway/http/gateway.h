@@ -1,7 +1,8 @@
 #pragma once
 
 // Routes HTTP requests. Each passes the Host and Origin checks. All but the probes and the
-// dashboard's files then need a token, if tokens are in use. Thread-safe.
+// dashboard's files then need a token or, if none are in use, must come directly from an allowed
+// local user. Thread-safe.
 
 #include <functional>
 #include <map>

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gateway/namespace.h"
+#include "runtime/io/local_users.h"
 
 namespace waggle::gateway::http {
 
@@ -17,6 +18,7 @@ struct Settings {
   std::string tls_key;
   std::vector<std::string> allowed_hosts;    // lower case, without ports
   std::vector<std::string> allowed_origins;  // as browsers send them in Origin
+  LocalUsers users;  // who is served without tokens; of coordinator.allowed_users
   std::uint64_t body_bytes = std::uint64_t{4} << 20;
   std::uint64_t result_bytes = std::uint64_t{128} << 20;
   std::int64_t timeout_millis = 10'000;

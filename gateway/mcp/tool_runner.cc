@@ -7,6 +7,7 @@
 
 #include "gateway/mcp/protocol.h"
 #include "ops/agent_events.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -136,7 +137,7 @@ void ToolRunner::poll() {
       run.end_step(failure_json(
           {Code::kUnavailable,
            fmt::format("not connected to {}: {}; nothing was done, so it is safe to retry",
-                       options_.coordinator, offline_reason_)}));
+                       coordinator_or_default(options_.coordinator), offline_reason_)}));
     } else {
       may_start = may_start && !run.steps().delays_later_calls();
       ++pending;

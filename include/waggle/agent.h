@@ -77,9 +77,11 @@ class SwarmHost {
 };
 
 struct AgentConfig {
-  std::string coordinator = "tcp://127.0.0.1:4600";  // or ipc:///path, or "auto" to find a beacon
-  std::string swarm;                                 // 1..64 bytes, no white space, no '/'
-  std::string agent;                                 // unique in its swarm
+  // tcp://HOST:PORT, ipc:///path, or "auto" to find a beacon. If it is empty, the agent uses
+  // tcp://127.0.0.1:4600, unless another person's coordinator listens there.
+  std::string coordinator = {};
+  std::string swarm;             // 1..64 bytes, no white space, no '/'
+  std::string agent;             // unique in its swarm
   std::string data = {};         // directory for unsent writes and the copy; empty: in memory
   std::string store_key = {};    // file of a secret key under which `data` is encrypted
   bool observer = false;         // reads only; in no synchronisation

@@ -19,6 +19,7 @@
 #include "protocol/mail_keys.h"
 #include "protocol/messages/session.h"
 #include "protocol/request_metadata.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -74,7 +75,8 @@ Result<Reply> call_coordinator_status(ClientExecutor& executor, const Request&) 
   const auto found = executor.query(StatusQuery{});
   if (!found) return std::unexpected(found.error());
   Json out;
-  out.set("endpoint", executor.options().coordinator).set("version", found->version);
+  out.set("endpoint", coordinator_or_default(executor.options().coordinator))
+      .set("version", found->version);
   out.set("epoch", to_hex(found->at.epoch.value())).set("level", to_text(found->level));
   out.set("writable", found->writable).set("uptime_ms", found->uptime_millis);
   Json swarms{Json::Array{}};

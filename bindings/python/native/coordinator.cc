@@ -84,6 +84,7 @@ class NativeCoordinator : public ProcessBound {
     CoordinatorRuntimeOptions options;
     options.listen = given.text("listen");
     options.data = given.text("data");
+    options.users = value_or_throw(LocalUsers::named(given.texts("allowed_users")));
     for (const Json& rule : *given.find("policies")->array())
       value_or_throw(options.core.policies.add(parse_policy(Arguments(rule))));
     for (const Json& one : *given.find("schedules")->array())

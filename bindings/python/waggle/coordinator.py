@@ -67,6 +67,7 @@ class SwarmCoordinator:
     and URIs. `simulations` makes the coordinator the authority of those real-time categories.
     Registers under the prefixes in `detach` are kept on disk only, and fetched when they are read.
     Each of `schedules` has the settings of a [[schedule]] section in a configuration file.
+    It serves this process's user, root, and the Unix users in `allowed_users` ("*" for everyone).
     Both topologies mean that every agent reaches all others through the coordinator.
     """
 
@@ -76,7 +77,10 @@ class SwarmCoordinator:
                  check_formats: bool = False,
                  topology: Literal["mesh", "star"] = "mesh",
                  simulations: Mapping[str, Simulation] | None = None,
-                 detach: Sequence[str] = (), schedules: Sequence[Mapping[str, Any]] = ()) -> None:
+                 detach: Sequence[str] = (), schedules: Sequence[Mapping[str, Any]] = (),
+                 allowed_users: Sequence[str] = ()) -> None:
+        self._allowed_users = ([allowed_users] if isinstance(allowed_users, str)
+                               else [str(user) for user in allowed_users])
         self._schedules = [{**one, "every": round(1000 * seconds(one.get("every", 0)))}
                            for one in schedules]
         self._simulations = dict(simulations or {})
@@ -116,7 +120,7 @@ class SwarmCoordinator:
                            for category, rules in self._simulations.items()}
                 self._server = _native.Coordinator(
                     to_json({"listen": self._listen, "data": self._data, "policies": policies,
-                             "schedules": self._schedules}),
+                             "schedules": self._schedules, "allowed_users": self._allowed_users}),
                     {category: thread.native for category, thread in threads.items()})
                 _lifetime.register(self)
                 for thread in threads.values():

@@ -28,6 +28,7 @@ Connection::Connection(int fd, std::string peer, const TlsContext& tls, const Se
                        std::atomic<std::uint64_t>& bytes_held)
     : stream_(fd, tls),
       peer_(std::move(peer)),
+      user_(settings.tokens.empty() ? peer_user(fd) : std::nullopt),
       settings_(settings),
       bytes_held_(bytes_held),
       idle_since_(monotonic_now() + kFirstRequestGrace) {}

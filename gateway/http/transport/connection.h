@@ -48,6 +48,8 @@ class Connection {
 
   // For the handler.
   [[nodiscard]] const std::string& peer() const { return peer_; }
+  // Looked up only by a server without tokens.
+  [[nodiscard]] std::optional<uid_t> user() const { return user_; }
   [[nodiscard]] const RequestHead& request() const { return parser_->head(); }
   // Returns the next `bytes` of the body, or fewer at its end.
   [[nodiscard]] OrResponse<std::string> read_body(std::size_t bytes = SIZE_MAX);
@@ -71,6 +73,7 @@ class Connection {
 
   ByteStream stream_;
   const std::string peer_;
+  const std::optional<uid_t> user_;
   const Settings& settings_;
   std::atomic<std::uint64_t>& bytes_held_;
   std::uint64_t request_bytes_ = 0;  // this connection's part of bytes_held_

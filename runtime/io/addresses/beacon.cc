@@ -51,6 +51,7 @@ Status check_coordinator_address(std::string_view address) {
 }
 
 Result<std::string> resolve_coordinator(const std::string& address, const LinkKeysPtr& keys) {
+  if (address.empty()) return coordinator_or_default(address);
   if (const Status valid = check_coordinator_address(address); !valid)
     return std::unexpected(valid.error());
   const std::optional<std::uint16_t> udp_port = discovery_port(address);

@@ -44,8 +44,8 @@ class Beacon {
 
 // Accepts an endpoint, "auto" or "auto:UDP_PORT".
 [[nodiscard]] Status check_coordinator_address(std::string_view address);
-// Returns an endpoint unchanged. For "auto", waits up to 3 s for the one coordinator that has the
-// key in `keys`, or no key if that is null.
+// Returns an endpoint unchanged, and the default one for "". For "auto", waits up to 3 s for the
+// one coordinator that has the key in `keys`, or no key if that is null.
 [[nodiscard]] Result<std::string> resolve_coordinator(const std::string& address,
                                                       const LinkKeysPtr& keys);
 

@@ -203,6 +203,11 @@ std::string channel_text(const Endpoint& channel) {
   return channel.text();
 }
 
+std::string_view channel_password(std::string_view channel) {
+  const std::size_t end = channel.find_first_of("@:");
+  return end != std::string_view::npos && channel[end] == '@' ? channel.substr(0, end) : "";
+}
+
 std::uint16_t channel_port(std::string_view channel) {
   constexpr std::string_view kPrefix = "tcp:";
   if (!channel.starts_with(kPrefix)) return 0;
@@ -210,6 +215,8 @@ std::uint16_t channel_port(std::string_view channel) {
 }
 
 Result<Endpoint> broadcast_endpoint(const Endpoint& dialled, std::string_view channel) {
+  if (const std::string_view password = channel_password(channel); !password.empty())
+    channel.remove_prefix(password.size() + 1);
   const auto refused = [&](std::string_view why) {
     return failed(Code::kRejected, "the coordinator at " + dialled.text() +
                                        " announced the invalid address " + in_quotes(channel) +

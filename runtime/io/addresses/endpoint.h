@@ -41,6 +41,13 @@ struct Endpoint {
 // The same, but it refuses inproc://, which no other process could reach.
 [[nodiscard]] Result<Endpoint> parse_server_listen(std::string_view text, bool allow_remote);
 
+// Clients keep an empty address if the user gave none, since they trust only a given one. This
+// returns the address to dial and to show.
+inline constexpr std::string_view kDefaultCoordinator = "tcp://127.0.0.1:4600";
+[[nodiscard]] inline std::string coordinator_or_default(std::string_view given) {
+  return std::string(given.empty() ? kDefaultCoordinator : given);
+}
+
 // To dial. A port is needed.
 [[nodiscard]] Result<Endpoint> parse_dial(std::string_view text);
 // One or more comma-separated endpoints, without duplicates. A path may contain commas.
@@ -56,6 +63,9 @@ inline constexpr std::size_t kMaxEndpoints = 64;
 
 // What is said of a bound broadcast socket in `welcome`: "tcp:PORT", "ipc://PATH", "inproc://NAME".
 [[nodiscard]] std::string channel_text(const Endpoint& channel);
+
+// A welcome puts "PASSWORD@" before that if the socket needs one. Empty if it does not.
+[[nodiscard]] std::string_view channel_password(std::string_view channel);
 
 // The port of "tcp:PORT"; 0 when it is none.
 [[nodiscard]] std::uint16_t channel_port(std::string_view channel);

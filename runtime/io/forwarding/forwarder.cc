@@ -271,6 +271,13 @@ void Forwarder::take_status(const std::string& owner, Link& link, const Frame& f
     link.failure = status ? Error{Code::kDenied, status->refusal} : status.error();
     return;
   }
+  if (hooks_.checks_default_address && owner == kDefaultCoordinator) {
+    static_cast<void>(link.handshake.take());
+    if (Status trusted = link.handshake.check_default_coordinator(); !trusted) {
+      link.failure = std::move(trusted.error());
+      return;
+    }
+  }
   accept(link);
   hooks_.on_status(owner, status);
 }

@@ -48,6 +48,7 @@ class Forwarder final : public PollSource {
     // Only a relay sets these. It learns each answer to a greeting, and why a link has failed.
     std::function<RelayGreeting(const std::string& owner)> greeting{};
     std::function<void(const std::string& owner, const Result<RelayStatus>&)> on_status{};
+    bool checks_default_address = false;  // see check_default_coordinator()
   };
 
   // Borrows the context. `keys` is null without keys.

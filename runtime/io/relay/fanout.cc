@@ -54,6 +54,7 @@ void Fanout::subscribe(Feed& feed, const Endpoint& owner, const Welcome& welcome
                     .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
   if (!source || !socket) return;
   if (options_.keys != nullptr) socket->dial_curve(*options_.keys);
+  if (options_.keys == nullptr) socket->dial_with_password_of(welcome.channel);
   if (socket->send(kSubscribeToAll, false) != 0 || !socket->connect(*source)) return;
   feed.socket = std::move(*socket);
   feed.channel = welcome.channel;

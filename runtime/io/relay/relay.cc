@@ -78,6 +78,7 @@ class RelayServer {
                            .full = check_full()};
     };
     all.on_status = std::bind_front(&RelayServer::on_status, this);
+    all.checks_default_address = options_.default_address && options_.keys == nullptr;
     return all;
   }
 
@@ -108,7 +109,8 @@ class RelayServer {
                    .key = options_.keys ? options_.keys->own : nullptr,
                    .admission = &admission_,
                    .peer_queue_bytes = options_.peer_queue_bytes,
-                   .relays = {.is_relay = true}});
+                   .relays = {.is_relay = true},
+                   .users = options_.users});
     if (!opened) return to_status(opened);
     agents_ = std::move(*opened);
     address_ = shown_address(agents_->endpoint());

@@ -16,13 +16,16 @@
 #include "base/status.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/keys/keys.h"
+#include "runtime/io/local_users.h"
 
 namespace waggle {
 
 struct RelayOptions {
   std::string name;
   std::vector<Endpoint> coordinators;  // not empty
+  bool default_address = false;        // the user named no coordinator
   Endpoint listen;
+  LocalUsers users;  // who may connect without keys
   LinkKeysPtr keys;  // the relay shows its own key to both sides; null without keys
   std::uint16_t channel_port_low = 0;
   std::uint16_t channel_port_high = 0;

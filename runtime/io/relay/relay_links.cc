@@ -48,13 +48,7 @@ void RelayLinks::on_greeting(std::string_view routing_id, const Frame& frame) {
         failed(Code::kOverloaded, fmt::format("it has {} relays, which is the limit", kMaxRelays));
   if (!name) {
     if (known) links_.at(*known).ended = true;
-    if (options_.on_refusal && monotonic_now() >= next_refusal_log_) {
-      next_refusal_log_ = monotonic_now() + kRelayRefusalLogInterval;
-      options_.on_refusal("the coordinator refused a relay: " + name.error().text);
-    }
-    Frame refusal(encode_relay_status({name.error().text}));
-    write(routing_id, kLinkItself, refusal);
-    return;
+    return refuse(routing_id, name.error());
   }
   Link& link = links_[known ? *known : ++last_number_];
   if (!known) {
@@ -70,6 +64,15 @@ void RelayLinks::on_greeting(std::string_view routing_id, const Frame& frame) {
     return lost.name == *name && lost.address == greeting->address;
   });
   send({link.info.number, kLinkItself}, Frame(encode_relay_status(status_for(*greeting))));
+}
+
+void RelayLinks::refuse(std::string_view routing_id, const Error& reason) {
+  if (options_.on_refusal && monotonic_now() >= next_refusal_log_) {
+    next_refusal_log_ = monotonic_now() + kRelayRefusalLogInterval;
+    options_.on_refusal("the coordinator refused a relay: " + reason.text);
+  }
+  Frame refusal(encode_relay_status({reason.text}));
+  write(routing_id, kLinkItself, refusal);
 }
 
 RelayStatus RelayLinks::status_for(const RelayGreeting& greeting) const {

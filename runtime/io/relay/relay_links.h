@@ -41,6 +41,8 @@ class RelayLinks {
 
   // Accepts or refuses the sender, and answers it.
   void on_greeting(std::string_view routing_id, const Frame& frame);
+  // Tells the sender of a greeting why it is not accepted.
+  void refuse(std::string_view routing_id, const Error& reason);
   // Returns the number of the relay that sent the frame, or nothing if it is no accepted relay.
   [[nodiscard]] std::optional<std::uint64_t> recognize(std::string_view routing_id,
                                                        const Frame& frame);

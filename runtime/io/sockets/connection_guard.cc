@@ -45,11 +45,13 @@ std::uint64_t bytes_of(int connection) {
 
 }  // namespace
 
-ConnectionGuard::ConnectionGuard(const ZmqContext& context, bool curve)
+ConnectionGuard::ConnectionGuard(const ZmqContext& context, Authentication authentication)
     : context_(context),
-      introduction_bytes_(curve ? kCurveIntroduction : kIntroduction),
+      introduction_bytes_(authentication == Authentication::kKeys ? kCurveIntroduction
+                                                                  : kIntroduction),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   WAGGLE_CHECK(wake_ >= 0, std::strerror(errno));
+  if (authentication == Authentication::kUsers) zap_.emplace(context);
   thread_ = std::thread([this] { run(); });
 }
 
@@ -97,13 +99,25 @@ void ConnectionGuard::run() {
     }
     items.assign(1, {nullptr, wake_, ZMQ_POLLIN, 0});
     for (Monitor& monitor : monitors) items.push_back(monitor.events.poll_item());
+    if (zap_) items.push_back(zap_->poll_item());
     const std::chrono::milliseconds timeout(has_refused_ ? kRefusalTime.count / 4 : -1);
     check_zmq([&] { zmq::poll(items, timeout); });
     eventfd_t woken = 0;
     if (items[0].revents != 0) eventfd_read(wake_, &woken);
     for (std::size_t i = 0; i < monitors.size(); ++i)
       if (items[i + 1].revents != 0) take_events(monitors[i]);
+    if (zap_ && items.back().revents != 0) zap_->answer([&] { return number_handshake(monitors); });
   }
+}
+
+std::uint64_t ConnectionGuard::number_handshake(std::vector<Monitor>& monitors) {
+  std::unique_lock lock(mutex_);
+  take_changes(monitors);
+  const auto main = std::ranges::find(monitors, explaining_, &Monitor::socket);
+  lock.unlock();
+  if (main != monitors.end()) take_events(*main);
+  lock.lock();
+  return next_number_++;
 }
 
 // In the order of the calls: the descriptor of a forgotten socket may be a new one's already.
@@ -144,6 +158,7 @@ void ConnectionGuard::accepted(int socket, int connection) {
   Connection& entry = connections_[connection];
   if (entry.ending) --ending_;
   entry = {.socket = socket, .number = next_number_++};
+  if (zap_ && socket == explaining_) entry.user = peer_user(connection);
   while (!newcomers_.empty() && newcomers_.front().since + kHandshakeTime < now)
     newcomers_.pop_front();
   newcomers_.push_back({connection, entry.number, now});
@@ -240,6 +255,20 @@ bool ConnectionGuard::is_refused(int connection) const {
   const auto entry = connections_.find(connection);
   return entry != connections_.end() &&
          std::ranges::count(refused_, entry->second.number, &Newcomer::number) > 0;
+}
+
+std::optional<uid_t> ConnectionGuard::user_of(const Frame& frame) {
+  const std::lock_guard lock(mutex_);
+  const auto found = connections_.find(frame.connection());
+  if (found == connections_.end()) return std::nullopt;
+  Connection& entry = found->second;
+  if (entry.user && entry.number < frame.handshake()) {
+    entry.identified = true;
+    return entry.user;
+  }
+  // The first frame is answered with the reason.
+  if (!entry.identified && std::exchange(entry.doubted, true)) shut_down(found->first, entry);
+  return std::nullopt;
 }
 
 void ConnectionGuard::in_vain(int connection) {

@@ -23,6 +23,11 @@
 // Safety: a descriptor may have been closed and given away since libzmq told of it. What is no
 // socket can't be shut down; a connection that is hit in its place dials again.
 //
+// Without keys it also finds the user of each connection to the main socket. A frame carries only a
+// descriptor, which may be a newer connection's by the time it is read. So the guard answers each
+// handshake itself, after it has taken all earlier events, and numbers it from the same sequence as
+// the connections. An entry with a lower number than a frame's handshake is that frame's.
+//
 // The guard has a thread. Its owner's thread calls watch() and forget(); the others are
 // thread-safe.
 
@@ -31,6 +36,7 @@
 #include <cstdint>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <unordered_map>
 #include <vector>
@@ -38,6 +44,8 @@
 #include "base/limits.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "runtime/io/local_users.h"
+#include "runtime/io/sockets/zap.h"
 #include "runtime/io/sockets/zmq_context.h"
 #include "runtime/io/sockets/zmq_socket.h"
 
@@ -55,13 +63,14 @@ class ConnectionGuard {
   // end.
   static constexpr std::uint32_t kInVain = 64;
 
-  // `curve`: who shakes hands has said more than without it. Borrows the context.
-  explicit ConnectionGuard(const ZmqContext& context, bool curve);
+  enum class Authentication : std::uint8_t { kNone, kUsers, kKeys };
+  // With kUsers it is the context's ZAP handler. Borrows the context.
+  ConnectionGuard(const ZmqContext& context, Authentication authentication);
   ~ConnectionGuard();
   ConnectionGuard(const ConnectionGuard&) = delete;
   ConnectionGuard& operator=(const ConnectionGuard&) = delete;
 
-  // A socket that is bound. It is closed before this, and forgotten after that.
+  // A socket that is or will be bound. It is closed before this, and forgotten after that.
   // `explains`: the owner answers its refused connections. That is true of at most one socket.
   [[nodiscard]] Status watch(Socket& socket, bool explains = false);
   void forget(int socket_fd);
@@ -69,6 +78,9 @@ class ConnectionGuard {
   // True if the connection is open only to be told that there is no room for it.
   [[nodiscard]] bool is_refused(int connection) const;
   [[nodiscard]] bool has_refused() const { return has_refused_; }
+  // The user whose connection sent the frame, if that is known. A connection whose user stays
+  // unknown is ended, so that it dials again.
+  [[nodiscard]] std::optional<uid_t> user_of(const Frame& frame);
   // It did so; beyond kInVain it is ended.
   void in_vain(int connection);
   // Ends the socket's connections whose send buffer is full.
@@ -93,6 +105,9 @@ class ConnectionGuard {
     std::uint64_t number = 0;  // tells it from others of the same descriptor
     std::uint32_t in_vain = 0;
     bool ending = false;
+    std::optional<uid_t> user = {};
+    bool identified = false;  // user_of() has returned its user
+    bool doubted = false;     // user_of() has failed for its descriptor
   };
   struct Newcomer {
     int connection = -1;
@@ -103,6 +118,7 @@ class ConnectionGuard {
   void run();
   void take_changes(std::vector<Monitor>& monitors);
   void take_events(Monitor& monitor);
+  [[nodiscard]] std::uint64_t number_handshake(std::vector<Monitor>& monitors);
   void accepted(int socket, int connection);
   void ended(int socket, int connection);
   [[nodiscard]] int first_kept_free() const;
@@ -115,6 +131,7 @@ class ConnectionGuard {
   const ZmqContext& context_;
   const std::uint64_t introduction_bytes_;
   int wake_ = -1;
+  std::optional<KeylessZap> zap_;  // of the thread
 
   mutable std::mutex mutex_;  // guards what follows
   std::vector<Monitor> added_;

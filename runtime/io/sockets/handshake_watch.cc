@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <zmq.hpp>
 
+#include "runtime/io/local_users.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {
@@ -30,8 +31,7 @@ constexpr int kTold =
 
 std::string text_of(int event, bool with_keys) {
   if (event == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
-    return "this key is not authorized; add it on the coordinator with `waggle keys authorize`, "
-           "then send the coordinator SIGHUP";
+    return "this key is not authorized; add it on the coordinator with `waggle keys authorize`";
   return with_keys ? "the coordinator has a different key or uses no keys; check "
                      "--coordinator-key (for a relay, pass the relay's key)"
                    : "the coordinator requires a key; create one with `waggle keys new`, "
@@ -100,6 +100,7 @@ std::optional<Error> HandshakeWatch::take() {
       reach_ = Reach::kConnected;
     } else if (told->event == ZMQ_EVENT_CONNECTED) {
       connection_ = told->value;
+      checked_ = false;
       reach_ = Reach::kAccepted;
     } else if (told->event == ZMQ_EVENT_CONNECT_RETRIED) {
       reach_ = Reach::kRefused;
@@ -111,6 +112,12 @@ std::optional<Error> HandshakeWatch::take() {
     }
   }
   return found;
+}
+
+Status HandshakeWatch::check_default_coordinator() {
+  Status trusted = checked_ ? Status() : waggle::check_default_coordinator(peer_user(connection_));
+  checked_ = trusted.has_value();
+  return trusted;
 }
 
 bool HandshakeWatch::busy() const {

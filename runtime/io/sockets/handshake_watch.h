@@ -36,6 +36,10 @@ class HandshakeWatch {
   [[nodiscard]] bool busy() const;
   // As of the last take().
   [[nodiscard]] Reach reach() const { return reach_; }
+  // Applies check_default_coordinator() to the newest connection as of the last take(), which must
+  // have completed its handshake. A success is remembered for that connection.
+  [[nodiscard]] Status check_default_coordinator();
+  [[nodiscard]] bool is_checked() const { return checked_; }
   void close() {
     monitor_.close_now();
     cuts_ = {};
@@ -64,6 +68,7 @@ class HandshakeWatch {
   bool with_keys_ = false;
   Reach reach_ = Reach::kSilent;
   int connection_ = -1;  // the newest one's descriptor, which may be closed
+  bool checked_ = false;
   Cuts cuts_;
 };
 

@@ -4,11 +4,13 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <sodium.h>
 #include <zmq.hpp>
 
 #include "base/hash.h"
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/sockets/zmq_call.h"
+#include "runtime/io/sockets/zmq_socket.h"
 
 namespace waggle {
 namespace {
@@ -18,7 +20,7 @@ constexpr std::size_t kFramesMax = 16;
 constexpr std::string_view kVersion = "1.0";
 
 // One request of libzmq (RFC 27): version, request id, domain, address, identity, mechanism, and of
-// CURVE the client's key.
+// CURVE the client's key, or of PLAIN its name and password.
 struct Request {
   std::vector<std::string> frames;
 
@@ -30,7 +32,24 @@ struct Request {
   [[nodiscard]] std::string_view address() const { return at(3); }
   [[nodiscard]] std::string_view mechanism() const { return at(5); }
   [[nodiscard]] std::string_view key() const { return at(6); }
+  [[nodiscard]] std::string_view password() const { return at(7); }
 };
+
+zmq::socket_t open_handler_socket(const ZmqContext& context) {
+  zmq::socket_t socket;
+  check_zmq([&] {
+    socket = zmq::socket_t(context.get(), zmq::socket_type::rep);
+    socket.set(zmq::sockopt::linger, 0);
+    socket.bind(kHandlerEndpoint);
+  });
+  return socket;
+}
+
+// In the format of https://rfc.zeromq.org/spec/23/. Both are shorter than 128 bytes.
+std::string encode_property(std::string_view name, std::string_view value) {
+  return fmt::format("{:c}{}{}{:c}{}", name.size(), name, std::string(3, '\0'), value.size(),
+                     value);
+}
 
 Request receive_request(zmq::socket_t& socket) {
   Request request;
@@ -43,9 +62,9 @@ Request receive_request(zmq::socket_t& socket) {
 }
 
 void send_reply(zmq::socket_t& socket, const Request& request, std::string_view status,
-                std::string_view text, std::string_view user_id) {
+                std::string_view text, std::string_view user_id, std::string_view properties = {}) {
   const std::array<std::string_view, 6> frames = {kVersion, request.id(), status,
-                                                  text,     user_id,      std::string_view()};
+                                                  text,     user_id,      properties};
   for (std::size_t i = 0; i < frames.size(); ++i) {
     const auto flags = i + 1 < frames.size() ? zmq::send_flags::sndmore : zmq::send_flags::none;
     check_zmq([&] { socket.send(zmq::buffer(frames[i]), flags); });
@@ -132,12 +151,7 @@ std::shared_ptr<const Admission::KeyTable> Admission::key_table() const {
 
 ZapHandler::ZapHandler(const ZmqContext& context, const Admission& admission,
                        std::function<void(const Refusal&)> refused)
-    : admission_(admission), refused_(std::move(refused)) {
-  check_zmq([&] {
-    answers_ = zmq::socket_t(context.get(), zmq::socket_type::rep);
-    answers_.set(zmq::sockopt::linger, 0);
-    answers_.bind(kHandlerEndpoint);
-  });
+    : admission_(admission), refused_(std::move(refused)), answers_(open_handler_socket(context)) {
   thread_ = std::thread([this] { run(); });
 }
 
@@ -177,6 +191,26 @@ void ZapHandler::run() {
               : revoked != nullptr  ? "its key was revoked"
                                     : "its key is not authorized"});
   }
+}
+
+KeylessZap::KeylessZap(const ZmqContext& context) : answers_(open_handler_socket(context)) {}
+
+// Closing would free the address only later, and the context may get another handler at once.
+KeylessZap::~KeylessZap() {
+  static_cast<void>(try_zmq([&] { answers_.unbind(kHandlerEndpoint); }));
+}
+
+void KeylessZap::answer(const std::function<std::uint64_t()>& number) {
+  const Request request = receive_request(answers_);
+  const std::string_view expected = request.domain();
+  const std::string_view given = request.password();
+  const bool has_password = given.size() == expected.size() &&
+                            sodium_memcmp(given.data(), expected.data(), given.size()) == 0;
+  // Safety: without an address libzmq sets no descriptor on the frames, so the peer could set one.
+  if (request.address().empty() || (request.mechanism() != "NULL" && !has_password))
+    return send_reply(answers_, request, "400", "not authorized", {});
+  send_reply(answers_, request, "200", "OK", {},
+             encode_property(kHandshakeProperty, std::to_string(number())));
 }
 
 }  // namespace waggle

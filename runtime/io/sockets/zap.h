@@ -100,4 +100,20 @@ class ZapHandler {
   std::thread thread_;
 };
 
+// Takes the place of ZapHandler in a context without keys, on its caller's thread. It verifies the
+// password of a socket that has one, and numbers each handshake (Frame::handshake()).
+class KeylessZap {
+ public:
+  // REQUIRES: the context has no other handler.
+  explicit KeylessZap(const ZmqContext& context);
+  ~KeylessZap();
+
+  [[nodiscard]] zmq::pollitem_t poll_item() { return {answers_.handle(), 0, ZMQ_POLLIN, 0}; }
+  // Answers a waiting request. `number` is called while the handshake waits for that answer.
+  void answer(const std::function<std::uint64_t()>& number);
+
+ private:
+  zmq::socket_t answers_;
+};
+
 }  // namespace waggle

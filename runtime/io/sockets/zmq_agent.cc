@@ -75,9 +75,10 @@ Status ZmqAgentTransport::dial() {
   if (!dealer) return std::unexpected(std::move(dealer.error()));
   dealer->set(zmq::sockopt::immediate, 1);
   if (options_.keys != nullptr) dealer->dial_curve(*options_.keys);
-  handshake_ = options_.explain || (locator_.redirected() && !locator_.forwarded())
-                   ? HandshakeWatch(context_, *dealer, options_.keys != nullptr)
-                   : HandshakeWatch();
+  handshake_ =
+      options_.explain || checks_coordinator() || (locator_.redirected() && !locator_.forwarded())
+          ? HandshakeWatch(context_, *dealer, options_.keys != nullptr)
+          : HandshakeWatch();
   if (Status connected = dealer->connect(locator_.target()); !connected) {
     dealer->close();
     handshake_.close();
@@ -175,6 +176,29 @@ void ZmqAgentTransport::check_name() {
   if (note_connected() == Connection::kLost) own_.emplace_back(ConnectionChanged{.up = true});
 }
 
+void ZmqAgentTransport::explain_failures() {
+  if (const auto failure = handshake_.take(); failure && options_.explain)
+    report(failure->code, failure->text);
+}
+
+bool ZmqAgentTransport::checks_coordinator() const {
+  return options_.default_address && options_.keys == nullptr &&
+         locator_.target() == options_.coordinator;
+}
+
+// libzmq reconnects by itself, and another user may have taken the port meanwhile.
+bool ZmqAgentTransport::needs_check() {
+  if (!checks_coordinator()) return false;
+  explain_failures();
+  return !handshake_.is_checked();
+}
+
+bool ZmqAgentTransport::passes_check() {
+  const Status trusted = handshake_.check_default_coordinator();
+  if (!trusted) report(trusted.error().code, trusted.error().text);
+  return trusted.has_value();
+}
+
 // Without a loop nobody says that a descriptor spoke, so every socket is looked at.
 bool ZmqAgentTransport::worth_a_look(const Socket& socket) const {
   return socket.is_open() && (watch_ == nullptr || socket.may_receive());
@@ -187,8 +211,7 @@ void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
   if (connection_ != Connection::kUp && dealer_.next_name_check() != Instant::never()) check_name();
   if (flow_blocked_) flush_flow();
   static_cast<void>(take_in());
-  if (options_.explain)
-    if (const auto failure = handshake_.take()) report(failure->code, failure->text);
+  if (options_.explain || checks_coordinator()) explain_failures();
   const std::size_t end = events.size() + max;
   while (!own_.empty() && events.size() < end) {
     events.push_back(std::move(own_.front()));
@@ -203,6 +226,7 @@ void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
 bool ZmqAgentTransport::take_in() {
   if (worth_a_look(sub_)) take_from(sub_, broadcasts_);
   if (worth_a_look(dealer_)) take_from(dealer_, answers_);
+  if (!answers_.empty() && needs_check() && !passes_check()) answers_.clear();
   return watch_ != nullptr && (worth_a_look(sub_) || worth_a_look(dealer_));
 }
 
@@ -416,6 +440,10 @@ void ZmqAgentTransport::send_hello(const SendUp& up) {
 }
 
 bool ZmqAgentTransport::write(const Frame& frame) {
+  if (dealer_.is_open() && needs_check()) {
+    if ((dealer_.events() & ZMQ_POLLOUT) == 0) return false;
+    if (!passes_check()) return true;  // as if it were lost on the way
+  }
   Frame copy = frame;
   if (!dealer_.is_open() || dealer_.send(copy) != 0) return false;
   ++counters_.frames_out;
@@ -446,6 +474,7 @@ void ZmqAgentTransport::join(const JoinChannel& channel) {
                     .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
   if (!sub) return report(sub.error().code, sub.error().text);
   if (options_.keys != nullptr) sub->dial_curve(*options_.keys);
+  if (options_.keys == nullptr) sub->dial_with_password_of(channel.channel);
   // Before it connects, so that both go together. libzmq tells each new peer everything first,
   // since it walks the topics from the shortest prefix on.
   sub->subscribe("");

@@ -54,6 +54,9 @@ class ZmqAgentTransport final : public Transport, public PollSource {
     // Of all agents of the thread; borrowed, outlives the transport. Null: decodes for itself.
     BroadcastCache* broadcasts = nullptr;
     std::vector<Endpoint> other_nodes = {};  // asked if `coordinator` does not answer
+    // The user gave no address. Without keys, nothing then passes in either direction until the
+    // connection has passed check_default_coordinator().
+    bool default_address = false;
   };
   // Fails when there are no more sockets; never because nobody listens there. Borrows the context.
   [[nodiscard]] static Result<std::unique_ptr<ZmqAgentTransport>> open(const ZmqContext& context,
@@ -105,6 +108,10 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   [[nodiscard]] Status dial();
   Connection note_connected();  // returns the earlier state
   void check_name();
+  void explain_failures();
+  [[nodiscard]] bool checks_coordinator() const;
+  [[nodiscard]] bool needs_check();
+  [[nodiscard]] bool passes_check();
   [[nodiscard]] bool worth_a_look(const Socket& socket) const;
   void take_from(Socket& socket, FrameInbox& inbox);
   void give_from(FrameInbox& inbox, bool broadcast, std::vector<Event>& events, std::size_t max);

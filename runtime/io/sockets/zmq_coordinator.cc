@@ -6,6 +6,17 @@
 #include <utility>
 
 namespace waggle {
+namespace {
+
+using Authentication = ConnectionGuard::Authentication;
+
+Authentication authentication_of(const ZmqCoordinatorTransport::Options& options) {
+  if (options.key != nullptr) return Authentication::kKeys;
+  const bool open = !options.users || options.users->includes_everyone() || options.listen.remote();
+  return open ? Authentication::kNone : Authentication::kUsers;
+}
+
+}  // namespace
 
 Result<std::unique_ptr<ZmqCoordinatorTransport>> ZmqCoordinatorTransport::open(
     const ZmqContext& context, const Options& options) {
@@ -18,13 +29,15 @@ Result<std::unique_ptr<ZmqCoordinatorTransport>> ZmqCoordinatorTransport::open(
   router->set(zmq::sockopt::router_mandatory, 1);
   router->set(zmq::sockopt::router_handover, 0);
   if (options.key != nullptr) router->serve_curve(*options.key, std::string(kZapDomain));
-  if (Status bound = router->bind(options.listen); !bound) {
-    return std::unexpected(std::move(bound.error()));
-  }
-  auto guard = std::make_unique<ConnectionGuard>(context, options.key != nullptr);
-  if (Status watched = guard->watch(*router, /*explains=*/true); !watched) {
+  const Authentication authentication = authentication_of(options);
+  if (authentication == Authentication::kUsers) router->serve_numbered();
+  auto guard = std::make_unique<ConnectionGuard>(context, authentication);
+  // In this order, so that the guard sees the first connection too.
+  Status listening = guard->watch(*router, /*explains=*/true);
+  if (listening) listening = router->bind(options.listen);
+  if (!listening) {
     router->close();
-    return std::unexpected(std::move(watched.error()));
+    return std::unexpected(std::move(listening.error()));
   }
   return std::unique_ptr<ZmqCoordinatorTransport>(
       new ZmqCoordinatorTransport(context, options, std::move(guard), std::move(*router)));
@@ -35,6 +48,7 @@ ZmqCoordinatorTransport::ZmqCoordinatorTransport(const ZmqContext& context, cons
                                                  Socket router)
     : context_(context),
       options_(options),
+      checks_users_(authentication_of(options) == Authentication::kUsers),
       guard_(std::move(guard)),
       router_(std::move(router)),
       endpoint_(options.listen),

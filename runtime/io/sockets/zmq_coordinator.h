@@ -16,6 +16,9 @@
 // the identity that it was sent by; what nobody in the table sent is dropped and counted. A swarm's
 // broadcast socket lets in only who enters that swarm, and shut_out() makes everybody come in anew.
 //
+// Without keys, a local endpoint serves only certain users (runtime/io/local_users.h). A broadcast
+// socket cannot refuse one subscriber, so it has a random password, which each Welcome hands out.
+//
 // What arrives waits in an inbox of its peer (runtime/io/sockets/frame_inbox.h). One peer's frames
 // fill no turn: of each come at most limits::kFramesOfPeer, so that who sent one doesn't wait for
 // all of another's. Connections never take the last descriptors, see
@@ -52,6 +55,7 @@
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/host.h"
 #include "runtime/io/local_peers.h"
+#include "runtime/io/local_users.h"
 #include "runtime/io/polling/poll_source.h"
 #include "runtime/io/relay/relay_links.h"
 #include "runtime/io/sockets/connection_guard.h"
@@ -86,6 +90,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
     std::size_t all_queue_bytes = std::size_t{256} << 20;  // beyond, the largest queue is dropped
     bool accepts_links = false;                            // from other nodes of a cluster
     RelayLinks::Options relays = {};
+    // Applies without a key, unless other machines can reach `listen`. The context must then have
+    // no other transport. Empty: everyone is served.
+    std::optional<LocalUsers> users = {};
   };
   // Fails with a text when it can't listen there. Borrows the context.
   [[nodiscard]] static Result<std::unique_ptr<ZmqCoordinatorTransport>> open(
@@ -140,7 +147,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
     std::uint64_t broadcasts = 0;  // each counted once, however many read it
     std::uint64_t broadcast_bytes = 0;
     std::uint64_t encoded = 0;
-    std::uint64_t nobody = 0;     // of no authorized key, dropped
+    std::uint64_t nobody = 0;     // of no authorized key or allowed user, dropped
     std::uint64_t malformed = 0;  // refused by the codec
     std::uint64_t multipart = 0;  // messages of more than one frame, discarded
     std::uint64_t upstream = 0;   // messages on a broadcast socket that are no subscription
@@ -162,6 +169,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   struct Channel {
     Socket socket;
     std::string text;
+    std::string password;                   // empty: it needs none
     bool nonce_awaited = false;             // behind the newest subscription to everything
     std::optional<std::string> bind_again;  // after shut_out(), until it listens again
     int bind_tries = 0;
@@ -181,6 +189,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
 
   [[nodiscard]] bool worth_a_look(const Socket& socket) const;
   [[nodiscard]] bool admits(const Frame& frame, IdentityPtr& who);
+  [[nodiscard]] bool admits_user(std::string_view routing_id, const Frame& frame, bool more);
   void take_router();
   [[nodiscard]] bool take_forwarded(std::string_view routing_id, const Frame& header);
   [[nodiscard]] bool take_batch(std::string_view routing_id, const Frame& header);
@@ -198,6 +207,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   void refuse(const PeerId& peer, const Frame& frame, Refused refusal);
 
   void send_to(const SendTo& send);
+  [[nodiscard]] MessagePtr with_channel_password(const MessagePtr& message) const;
   void send_notice(const PeerId& peer, const StateUpdate& update);
   void broadcast(const Broadcast& send);
   void open_channel(const OpenChannel& send);
@@ -206,7 +216,8 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   void ignore(const IgnorePeer& ignore);
   [[nodiscard]] bool ignores(const PeerId& peer);
 
-  [[nodiscard]] Result<Socket> bind_channel(const SwarmId& swarm, const std::string& wanted);
+  [[nodiscard]] Result<Socket> bind_channel(const SwarmId& swarm, const std::string& wanted,
+                                            const std::string& password);
   // 0, EAGAIN or EHOSTUNREACH.
   [[nodiscard]] int send_frame(const PeerId& peer, Frame frame);
   void retry();
@@ -218,7 +229,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
 
   const ZmqContext& context_;
   const Options options_;
-  std::unique_ptr<ConnectionGuard> guard_;  // outlives the sockets
+  const bool checks_users_;
+  std::unordered_set<std::uint64_t> admitted_;  // handshakes of allowed users; a cache
+  std::unique_ptr<ConnectionGuard> guard_;      // outlives the sockets
   Socket router_;
   Endpoint endpoint_;
   FdWatch* watch_ = nullptr;

@@ -11,6 +11,7 @@
 #include "protocol/messages/updates.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/limits.h"
+#include "runtime/io/random.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
 
@@ -113,7 +114,8 @@ void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
   const auto [entry, added] = channels_.try_emplace(send.swarm);
   Channel& channel = entry->second;
   if (added) {
-    Result<Socket> socket = bind_channel(send.swarm, send.wanted);
+    if (checks_users_) channel.password = to_hex(random_seed()) + to_hex(random_seed());
+    Result<Socket> socket = bind_channel(send.swarm, send.wanted, channel.password);
     if (!socket) {
       channels_.erase(entry);
       channel_errors_[send.swarm] = socket.error().text;
@@ -135,6 +137,19 @@ void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
 std::string ZmqCoordinatorTransport::channel_of(const SwarmId& swarm) const {
   const auto channel = channels_.find(swarm);
   return channel == channels_.end() ? std::string() : channel->second.text;
+}
+
+// The core never sees the password, because it stores the channel and shows it in its status.
+MessagePtr ZmqCoordinatorTransport::with_channel_password(const MessagePtr& message) const {
+  const auto* welcome = get_if<Welcome>(message.get());
+  if (!checks_users_ || welcome == nullptr) return message;
+  for (const auto& [swarm, channel] : channels_) {
+    if (channel.text != welcome->channel) continue;
+    Welcome complete = *welcome;
+    complete.channel = channel.password + '@' + channel.text;
+    return make_message(std::move(complete));
+  }
+  return message;
 }
 
 void ZmqCoordinatorTransport::close_channel(const SwarmId& swarm) {
@@ -190,7 +205,8 @@ bool ZmqCoordinatorTransport::bind_again() {
 }
 
 Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
-                                                     const std::string& wanted) {
+                                                     const std::string& wanted,
+                                                     const std::string& password) {
   Result<Socket> socket = Socket::open(context_, zmq::socket_type::xpub,
                                        {.send_high_water = options_.channel_messages,
                                         .frame_bytes_max = kSubscriptionBytesMax,
@@ -199,6 +215,7 @@ Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
   // Every subscription is told, also one that another peer has already.
   socket->set(zmq::sockopt::xpub_verbose, 1);
   if (options_.key != nullptr) socket->serve_curve(*options_.key, zap_domain(swarm));
+  if (!password.empty()) socket->serve_with_password(password);
 
   std::vector<std::uint16_t> ports;
   if (endpoint_.kind == Endpoint::Kind::kTcp) {

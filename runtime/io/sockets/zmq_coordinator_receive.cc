@@ -25,6 +25,7 @@ constexpr std::size_t kBulkBytesPerTurn = std::size_t{32} << 10;
 constexpr std::size_t kBulkBytesPerPeer = 256;
 constexpr std::size_t kHeardMax = 65'536;    // of what peers cause
 constexpr std::uint64_t kFramesInVain = 64;  // thrown away frames that count as one
+constexpr std::int64_t kUnknownUserRetryMillis = 100;
 
 // What one of several sources may take of `left`: half, so that none starves the others.
 std::size_t share(std::size_t left) {
@@ -70,6 +71,31 @@ bool ZmqCoordinatorTransport::admits(const Frame& frame, IdentityPtr& who) {
   return false;
 }
 
+// Otherwise it drops the message that begins with `frame`, and tells a client or relay why.
+bool ZmqCoordinatorTransport::admits_user(std::string_view routing_id, const Frame& frame,
+                                          bool more) {
+  const std::uint64_t handshake = frame.handshake();
+  if (admitted_.contains(handshake)) return true;
+  const Status allowed = options_.users->admit(guard_->user_of(frame));
+  if (allowed) {
+    if (admitted_.size() >= ConnectionGuard::kConnections) admitted_.clear();
+    admitted_.insert(handshake);
+    return true;
+  }
+  ++counters_.nobody;
+  guard_->in_vain(frame.connection());
+  const Error& error = allowed.error();
+  const bool denied = error.code == Code::kDenied;
+  if (!more) {
+    refuse(peer_of(routing_id), frame,
+           {error.code, denied ? 0 : kUnknownUserRetryMillis, error.text});
+  } else {
+    router_.discard_rest();
+    if (denied) relays_.refuse(routing_id, error);
+  }
+  return false;
+}
+
 void ZmqCoordinatorTransport::take_router() {
   Frame id;
   bool more = false;
@@ -77,6 +103,7 @@ void ZmqCoordinatorTransport::take_router() {
     Frame frame;
     ++counters_.frames_in;
     const bool has_body = more && router_.receive(frame, more);
+    if (checks_users_ && !admits_user(id.bytes(), frame, more)) continue;
     if (has_body && more && take_forwarded(id.bytes(), frame)) continue;
     PeerId peer = peer_of(id.bytes());
     lost_.erase(peer);
@@ -188,7 +215,7 @@ std::size_t ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox
         refuse(peer, frame,
                {Code::kDenied, 0,
                 "this key is not authorized on the node that owns the swarm; give every node the "
-                "same authorized keys, then send them SIGHUP"});
+                "same authorized keys"});
         return 0;
       }
     }

@@ -60,7 +60,7 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
   if (const auto relayed = send.probe ? RelayedPeer::of(send.peer) : std::nullopt;
       relayed && !relays_.probe(relayed->relay))
     disconnected_.insert(send.peer);
-  const Frame* frame = encoded(send.message);
+  const Frame* frame = encoded(with_channel_password(send.message));
   if (frame == nullptr) return;
   Frame compressed;
   if (send.compression != Packing::kNone) {

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/parse_number.h"
 #include "base/sanitizers.h"
 #include "runtime/io/addresses/host_names.h"
 #include "runtime/io/random.h"
@@ -84,7 +85,7 @@ int jittered(int millis) {
 
 // ---- Frame -------------------------------------------------------------------------------------
 
-// message_t::gets() and get() throw if the property is absent, which is routine for these two.
+// message_t::gets() and get() throw if the property is absent, which is routine for these.
 std::string_view Frame::user_id() const {
   // ThreadSanitizer does not see how libzmq passes the properties from its own thread, so callers
   // get a copy in that build.
@@ -94,6 +95,14 @@ std::string_view Frame::user_id() const {
   WAGGLE_IF_TSAN(name = user_id_.assign(name));
   WAGGLE_IF_TSAN(AnnotateIgnoreReadsEnd(__FILE__, __LINE__));
   return name;
+}
+
+std::uint64_t Frame::handshake() const {
+  WAGGLE_IF_TSAN(AnnotateIgnoreReadsBegin(__FILE__, __LINE__));
+  const char* const property = zmq_msg_gets(message_.handle(), kHandshakeProperty);
+  const auto number = parse_number<std::uint64_t>(property == nullptr ? "" : property);
+  WAGGLE_IF_TSAN(AnnotateIgnoreReadsEnd(__FILE__, __LINE__));
+  return number.value_or(0);
 }
 
 int Frame::connection() const {
@@ -191,6 +200,24 @@ void Socket::dial_curve(const LinkKeys& keys) {
   set(zmq::sockopt::curve_serverkey, zmq::buffer(server));
   set(zmq::sockopt::curve_publickey, zmq::buffer(own));
   set(zmq::sockopt::curve_secretkey, zmq::buffer(keys.own->link()));
+}
+
+void Socket::serve_numbered() {
+  set(zmq::sockopt::zap_domain, "local");
+  set(kZapEnforceDomain, 1);
+}
+
+// The domain never leaves the process, so it can tell the handler which password to expect.
+void Socket::serve_with_password(const std::string& password) {
+  set(zmq::sockopt::plain_server, 1);
+  set(zmq::sockopt::zap_domain, zmq::buffer(password));
+  set(kZapEnforceDomain, 1);
+}
+
+void Socket::dial_with_password_of(std::string_view channel) {
+  constexpr std::size_t kPlainBytesMax = 255;
+  const std::string_view password = channel_password(channel).substr(0, kPlainBytesMax);
+  if (!password.empty()) set(zmq::sockopt::plain_password, zmq::buffer(password));
 }
 
 Status Socket::bind(const Endpoint& endpoint) {

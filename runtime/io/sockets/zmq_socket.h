@@ -24,6 +24,9 @@
 
 namespace waggle {
 
+// The property in which KeylessZap numbers a connection's handshake.
+inline constexpr const char* kHandshakeProperty = "X-Handshake";
+
 // One frame. Copies share the bytes.
 class Frame {
  public:
@@ -40,6 +43,8 @@ class Frame {
   [[nodiscard]] std::size_t size() const { return message_.size(); }
   // Who sent it, as the handler of handshakes named him; empty: nobody was asked.
   [[nodiscard]] std::string_view user_id() const;
+  // The number of its connection's handshake, see KeylessZap; 0: none.
+  [[nodiscard]] std::uint64_t handshake() const;
   // The descriptor of the connection that it came by; -1: none. It may be another one's by now.
   [[nodiscard]] int connection() const;
   // A copy that adds its size and `overhead` to `total` until libzmq has sent or dropped it.
@@ -75,6 +80,11 @@ class Socket {
   // and nobody where no handler answers.
   void serve_curve(const SecretKey& own, const std::string& domain);
   void dial_curve(const LinkKeys& keys);
+  // The same without keys, where a KeylessZap answers. A numbered socket accepts everyone.
+  void serve_numbered();
+  void serve_with_password(const std::string& password);
+  // Presents the password that a welcome's `channel` contains, if any.
+  void dial_with_password_of(std::string_view channel);
   [[nodiscard]] Status bind(const Endpoint& endpoint);
   // What happens to its connections, of these ZMQ_EVENT_*, is told to the socket that this gives:
   // read it with next_event(). Safety: it is closed after this one. With `waits` libzmq's thread
