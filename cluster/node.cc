@@ -26,7 +26,7 @@ constexpr Millis kPlacementWait{1'000};
 constexpr std::int64_t kReportsPerLease = 5;
 
 bool shows_outage(const HealthCheck& check) {
-  return check.status >= (check.name == "joins" ? CheckStatus::kWarning : CheckStatus::kCritical);
+  return check.name == "joins" ? check.status != CheckStatus::kOk : check.stops_service();
 }
 
 class ClusterNode final : public Node {

@@ -115,6 +115,10 @@ constexpr HealthRule kHealthRules[] = {
     {"relay_capacity", "resources", "relays_full", "relays", exceeds<0>,
      "relays that were full in the last minute: {} of {}",
      "Find them with `waggle status`, then raise their open file limit or add relays."},
+    {"access_files", "security", kAccessFilesFailing, nullptr, exceeds<0>,
+     "files of keys, tokens, access rules or TLS that cannot be loaded: {}",
+     "Fix the file that the coordinator's log names. Its last valid contents stay in force.",
+     CheckStatus::kCritical},
 };
 
 std::string evidence_number(std::string_view counter, std::uint64_t value) {

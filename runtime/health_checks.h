@@ -12,6 +12,9 @@
 
 namespace waggle {
 
+// The counter of a server that reloads files of keys, tokens or rules.
+inline constexpr const char* kAccessFilesFailing = "access_files_failing";
+
 using StatusCounters = std::map<std::string, std::uint64_t>;
 
 inline constexpr std::int64_t kSlowCommitMicros = 250'000;

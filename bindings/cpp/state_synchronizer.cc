@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -14,6 +15,7 @@
 
 #include "base/element.h"
 #include "base/glob.h"
+#include "base/mutex.h"
 #include "base/status.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/key_rule.h"
@@ -28,7 +30,9 @@
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "runtime/coordinator_runtime.h"
+#include "runtime/health_checks.h"
 #include "runtime/io/blocked_signals.h"
+#include "runtime/io/watched_files.h"
 #include "runtime/patch_key.h"
 #include "runtime/request_client.h"
 
@@ -110,6 +114,9 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
   CoordinatorRuntimeOptions options;
   options.listen = config.listen;
   options.allow_remote = config.allow_remote;
+  Result<LocalUsers> users = LocalUsers::named(config.allowed_users);
+  if (!users) return std::unexpected(users.error());
+  options.users = *std::move(users);
   if (config.key.empty() != config.authorized_keys.empty())
     return failed(Code::kRejected, "key and authorized_keys: expected both or none");
   options.key = config.key;
@@ -233,6 +240,18 @@ std::string as_text(const StateItem& item) {
   return lines;
 }
 
+// Reloads the authorized keys when they change, until the result is destroyed.
+std::jthread follow_keys(WatchedFiles& keys, CoordinatorRuntime& runtime) {
+  return std::jthread([&](const std::stop_token& stop) {
+    const std::chrono::milliseconds interval(WatchedFiles::kPollInterval.count);
+    Mutex mutex;
+    MutexLock lock(mutex);
+    std::condition_variable_any stopped;
+    while (!stopped.wait_for(lock, stop, interval, [&] { return stop.stop_requested(); }))
+      if (keys.poll()) std::ignore = keys.load([&] { return runtime.reload(); });
+  });
+}
+
 }  // namespace
 
 // ---- opening and closing -----------------------------------------------------------------------
@@ -242,6 +261,11 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
   Result<CoordinatorRuntimeOptions> options = to_options(config);
   if (!options) return failure_of(options);
   if (const Status usable = check_can_open_store(config.data); !usable) return failure_of(usable);
+  std::shared_ptr<WatchedFiles> keys;
+  if (!config.key.empty()) {
+    keys = std::make_shared<WatchedFiles>(std::vector{config.authorized_keys});
+    options->counters = [keys] { return StatusCounters{{kAccessFilesFailing, keys->failing()}}; };
+  }
   const BlockedSignals blocked;
   Result<std::unique_ptr<CoordinatorRuntime>> runtime = CoordinatorRuntime::open(*options);
   if (!runtime) return failure_of(runtime);
@@ -253,7 +277,8 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
     if (!beacon) return failure_of(beacon);
     parts->beacon = *std::move(beacon);
   }
-  parts->thread = std::thread([parts = parts.get()] {
+  parts->thread = std::thread([parts = parts.get(), keys] {
+    const std::jthread following = keys ? follow_keys(*keys, *parts->runtime) : std::jthread();
     parts->running_on = std::this_thread::get_id();
     Status ended = parts->runtime->run();
     parts->running_on = std::thread::id();

@@ -335,8 +335,8 @@ class Parser {
     add_parameters(commands_.back(), serve_cluster_parameters());
     app.footer(
         "With --key, connections are encrypted and only authorized keys may connect.\n"
-        "TERM and INT stop the coordinator. HUP reloads authorized keys, access rules, HTTP\n"
-        "tokens and TLS files, and reopens the access log.");
+        "TERM and INT stop the coordinator. Authorized keys, access rules, HTTP tokens and TLS\n"
+        "files are reloaded when they change. HUP reloads them too, and reopens the access log.");
   }
 
   void relay() {
@@ -395,7 +395,7 @@ class Parser {
         ->type_name("TEXT");
     for (CLI::App* app : {&authorize, &revoke, &list}) {
       authorized_keys(*app);
-      app->footer("Send HUP to a running coordinator to reload the file.");
+      app->footer("A running coordinator applies changes within two seconds.");
     }
   }
 

@@ -115,7 +115,7 @@ std::vector<Parameter> parameters_of(std::string_view operation, std::vector<Par
 void add_token_commands(CLI::App& app, Commands& commands) {
   using enum ParameterType;
   const Parameter file{"http.tokens", kString, "--tokens FILE", "Token file [WAGGLE_HTTP_TOKENS]"};
-  const std::string reload = "Send HUP to a running coordinator to reload the file.";
+  const std::string reload = "A running coordinator applies changes within two seconds.";
   declare(
       app, commands, token_new, "token new",
       "Create and print a token; --swarm limits it to one swarm",

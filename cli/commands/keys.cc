@@ -1,5 +1,5 @@
 // `waggle keys`: make keys, and say whose are let in. Works on files only; a running coordinator
-// reads them again on HUP.
+// reloads them when they change.
 
 #include "runtime/io/keys/keys.h"
 
@@ -66,7 +66,7 @@ int authorize(const CommandLine& line, const std::string& file) {
     return fail(written.error(), line.json);
   if (line.json) return done(print_json(key_json(added).set("file", file)));
   say(fmt::format(
-      "authorized key {} for agent '{}' in {}; send SIGHUP to a running coordinator to apply this",
+      "authorized key {} for agent '{}' in {}; a running coordinator applies this shortly",
       added.key.fingerprint(), added.agent.value(), where(added)));
   return kExitDone;
 }
@@ -134,8 +134,7 @@ int revoke(const CommandLine& line, const std::string& file) {
       if (!print_json(key_json(key).set("file", file))) return kExitFailure;
     } else {
       say(fmt::format(
-          "revoked key {} of agent '{}'{}; send SIGHUP to a running coordinator to disconnect it",
-          key.key.fingerprint(), key.agent.value(),
+          "revoked key {} of agent '{}'{}", key.key.fingerprint(), key.agent.value(),
           without_tokens->contains(key.agent) ? " and any HTTP tokens that it has" : ""));
     }
   }

@@ -1,6 +1,7 @@
 // `waggle serve`: a coordinator until TERM or INT. The first signal drains and exits 0, the second
-// exits at once. HUP reloads keys, access rules and HTTP credentials.
+// exits at once. HUP reloads the access files at once, and reopens the access log.
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -17,17 +18,16 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "cli/commands/access_files.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/serve_cluster.h"
 #include "cli/commands/serve_http.h"
 #include "cli/commands/serve_settings.h"
-#include "cli/config/access_file.h"
 #include "cli/process/access_log.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
 #include "cli/snapshots/snapshot_schedule.h"
-#include "cluster/node.h"
 #include "gateway/http/auth/valid_tokens.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
@@ -43,19 +43,14 @@ bool has_terminal() {
   return terminal >= 0;
 }
 
-// Waits for signals beside the coordinator's loop: stops it, or reads again who may what.
+// Runs beside the coordinator's loop: stops it on a signal, and reloads its access files.
 class StopOnSignal {
  public:
-  // `log` and `http` may be null.
-  StopOnSignal(Signals& signals, Server& runtime, const Config& config, AccessLog* log,
-               HttpService* http, gateway::http::ValidTokens& tokens,
-               gateway::http::CopyStamps& stamps)
-      : runtime_(runtime),
-        config_(config),
+  // `log` may be null.
+  StopOnSignal(Signals& signals, AccessFiles& files, AccessFiles::Holders holders, AccessLog* log)
+      : files_(files),
+        holders_(holders),
         log_(log),
-        http_(http),
-        tokens_(tokens),
-        stamps_(stamps),
         over_(eventfd(0, EFD_CLOEXEC)),
         thread_([this, &signals] { watch(signals); }) {}
   ~StopOnSignal() {
@@ -67,83 +62,49 @@ class StopOnSignal {
   [[nodiscard]] int signal() const { return signal_; }
 
  private:
-  [[nodiscard]] bool has_http_files() const {
-    return http_ != nullptr && !(config_.http.tokens.empty() && config_.http.tls_cert.empty());
+  void reload_changed() {
+    const std::vector<std::string> news = files_.reload(holders_, AccessFiles::Which::kChanged);
+    if (!news.empty()) say(fmt::format("files changed: {}", fmt::join(news, ", ")));
   }
 
-  // All files or none.
-  Status read_again() {
-    Result<HttpCredentials> credentials;
-    if (http_ != nullptr) credentials = read_http_credentials(config_);
-    if (!credentials) return std::unexpected(credentials.error());
-    AccessRulesPtr rules;
-    Hash128 digest;
-    if (!config_.access_rules.empty()) {
-      Result<AccessRulesPtr> read =
-          read_access_file(config_.access_rules, config_.policies, &digest);
-      if (!read) return std::unexpected(std::move(read.error()));
-      rules = std::move(*read);
-    }
-    if (!config_.serve_key.empty())
-      if (Status read = runtime_.reload(); !read) return read;
-    const std::vector<IdentityPtr> ended =
-        tokens_.replace(credentials->tokens.value_or(gateway::http::TokenTable()));
-    if (http_ != nullptr) http_->reload(*std::move(credentials), rules);
-    if (Status revoked = runtime_.revoke(ended); !revoked) return revoked;
-    if (rules == nullptr) return {};
-    Status applied = runtime_.set_access(rules);
-    stamps_.set_rules(std::move(rules));
-    if (auto* node = dynamic_cast<cluster::Node*>(&runtime_)) node->set_rules_digest(digest);
-    return applied;
-  }
-
-  void reload() {
+  void reload_all() {
     const Status logs = log_ == nullptr ? Status() : log_->reopen();
     if (!logs) log_warning(logs.error().text);
-    if (const Status read = read_again(); !read)
-      return log_error(
-          fmt::format("HUP received, but the reload failed and permissions are unchanged, so "
-                      "newly revoked keys and tokens are still valid: {}",
-                      read.error().text));
-    std::vector<std::string> news;
-    if (!config_.serve_key.empty())
-      news.push_back(fmt::format("{} authorized", counted(runtime_.authorized(), "key")));
-    if (!config_.access_rules.empty()) news.emplace_back("access rules reloaded");
-    if (has_http_files()) news.emplace_back("HTTP credentials reloaded");
+    std::vector<std::string> news = files_.reload(holders_, AccessFiles::Which::kAll);
     if (log_ != nullptr && logs) news.emplace_back("access log reopened");
-    if (news.empty() && logs) news.emplace_back("nothing to reload; other settings need a restart");
+    if (files_.empty() && log_ == nullptr)
+      news.emplace_back("nothing to reload; other settings need a restart");
     if (!news.empty()) say(fmt::format("HUP received: {}", fmt::join(news, ", ")));
   }
 
   void watch(Signals& signals) {
-    const bool reloads = !config_.serve_key.empty() || !config_.access_rules.empty() ||
-                         log_ != nullptr || has_http_files();
+    const bool stays = !files_.empty() || log_ != nullptr || Signals::ignores(SIGHUP);
+    const int timeout = files_.empty() ? -1 : static_cast<int>(WatchedFiles::kPollInterval.count);
     pollfd fds[] = {{signals.fd(), POLLIN, 0}, {over_, POLLIN, 0}};
     while (true) {
-      if (poll(fds, 2, -1) < 0) continue;
+      const int ready = poll(fds, 2, timeout);
+      if (ready == 0 && signal_ == 0) reload_changed();
+      if (ready <= 0) continue;
       const int signal = signals.take();
-      // Without files to reload, a coordinator in a terminal ends when that terminal is closed.
-      if (signal == SIGHUP && (reloads || !had_terminal_ || has_terminal())) {
-        reload();
+      // Without nohup or files to reload, a coordinator ends when its terminal is closed.
+      if (signal == SIGHUP && (stays || !had_terminal_ || has_terminal())) {
+        reload_all();
       } else if (signal != 0 && (signal_ == 0 || !signals.duplicate())) {
         if (signal_ != 0) _exit(128 + signal);
         signal_ = signal;
         say(fmt::format(
             "{} received: finishing pending requests; send it again to exit immediately",
             signal_name(signal)));
-        runtime_.stop();
+        holders_.server.stop();
         notify_supervisor("STOPPING=1");
       }
       if (fds[1].revents != 0) return;
     }
   }
 
-  Server& runtime_;
-  const Config& config_;
+  AccessFiles& files_;
+  const AccessFiles::Holders holders_;
   AccessLog* log_;
-  HttpService* http_;
-  gateway::http::ValidTokens& tokens_;
-  gateway::http::CopyStamps& stamps_;
   const bool had_terminal_ = has_terminal();
   int over_;
   std::atomic<int> signal_ = 0;
@@ -202,13 +163,17 @@ Result<OpenedServer> open_single(const CoordinatorRuntimeOptions& options,
                       to_hex(ready.first_epoch().value())};
 }
 
-// `snapshots` may be null.
-Backend backend_with_snapshots(Server& server, const SnapshotSchedule* snapshots) {
+// Adds what a cluster node without shards would not report. `snapshots` may be null.
+Backend complete_backend(Server& server, const SnapshotSchedule* snapshots,
+                         const AccessFiles& files) {
   Backend backend = server.backend();
-  if (snapshots != nullptr)
-    backend.observe = [snapshots, observe = backend.observe] {
-      return snapshots->add_to(observe());
-    };
+  backend.observe = [snapshots, &files, observe = backend.observe] {
+    Observation seen = snapshots != nullptr ? snapshots->add_to(observe()) : observe();
+    for (HealthCheck& check : check_health(files.counters()))
+      if (std::ranges::count(seen.checks, check.name, &HealthCheck::name) == 0)
+        seen.checks.push_back(std::move(check));
+    return seen;
+  };
   return backend;
 }
 
@@ -217,13 +182,19 @@ Backend backend_with_snapshots(Server& server, const SnapshotSchedule* snapshots
 int serve(const CommandLine& line, const Config& config) {
   const auto started = std::chrono::steady_clock::now();
   configure_log(config.log);
-  Signals signals;
+  Signals signals(Signals::Quit::kLeft, Signals::IgnoredHangup::kTaken);
   MessageThread messages;
+  AccessFiles files(config);
   auto settings = read_serve_settings(
       line, config, [](const Error& missing) -> Status { return std::unexpected(missing); });
   if (!settings) return settings.error();
   CoordinatorRuntimeOptions& options = settings->options;
   const std::unique_ptr<SnapshotSchedule>& snapshots = settings->snapshots;
+  options.counters = [&files, others = options.counters] {
+    StatusCounters counters = files.counters();
+    if (others) counters.merge(others());
+    return counters;
+  };
   if (line.coordinator && *line.coordinator != options.listen)
     log_warning(
         fmt::format("serve ignores --coordinator and listens on {}; use --listen", options.listen));
@@ -265,7 +236,7 @@ int serve(const CommandLine& line, const Config& config) {
   if (!options.key.empty() && server->authorized() == 0)
     log_warning(
         fmt::format("no client can connect because '{}' has no keys; add one with `waggle "
-                    "keys authorize`, then send SIGHUP",
+                    "keys authorize`",
                     options.authorized_keys));
 
   Status ended;
@@ -274,9 +245,9 @@ int serve(const CommandLine& line, const Config& config) {
     if (*http_endpoint)
       http = std::make_unique<HttpService>(
           **http_endpoint, config,
-          HttpCoordinator{server->endpoint(), backend_with_snapshots(*server, snapshots.get()),
-                          options.core.access, options.on_access, stamps});
-    const StopOnSignal stop(signals, *server, config, access.get(), http.get(), tokens, stamps);
+          HttpCoordinator{server->endpoint(), complete_backend(*server, snapshots.get(), files),
+                          options.core.access, options.users, options.on_access, stamps});
+    const StopOnSignal stop(signals, files, {*server, http.get(), tokens, stamps}, access.get());
     if (http) {
       json.set("http", (*http_endpoint)->url());
       text += "; dashboard at " + (*http_endpoint)->url();

@@ -16,12 +16,16 @@ namespace {
 Status check_http_exposure(const gateway::http::Authority& address, const Config& config,
                            bool insecure) {
   const bool remote = !address.is_loopback();
-  if (config.http.tokens.empty() && (remote || !config.serve_key.empty()))
-    return failed(
-        Code::kDenied,
-        fmt::format("HTTP needs bearer tokens because {}; create one with `waggle token "
-                    "new AGENT --tokens FILE` and add --http-tokens FILE",
-                    remote ? "its address is not loopback" : "the coordinator has a key"));
+  const char* const reason = remote                      ? "its address is not loopback"
+                             : !config.serve_key.empty() ? "the coordinator has a key"
+                             : !config.http.allowed_hosts.empty()
+                                 ? "http.allowed_hosts opens it to a proxy's clients"
+                                 : nullptr;
+  if (config.http.tokens.empty() && reason != nullptr)
+    return failed(Code::kDenied,
+                  fmt::format("HTTP needs bearer tokens because {}; create one with `waggle token "
+                              "new AGENT --tokens FILE` and add --http-tokens FILE",
+                              reason));
   if (!remote || !config.http.tls_cert.empty()) return {};
   if (!insecure)
     return failed(Code::kDenied,
@@ -45,6 +49,7 @@ gateway::http::GatewayOptions gateway_options(const Config& config,
                                               const HttpCoordinator& coordinator) {
   gateway::http::GatewayOptions options;
   options.settings = within_file_limit(config.http);
+  options.settings.users = coordinator.users;
   options.backend = coordinator.backend;
   options.stamps = &coordinator.stamps;
   options.client = {coordinator.endpoint, config.swarm, config.timeout_millis};
@@ -55,33 +60,14 @@ gateway::http::GatewayOptions gateway_options(const Config& config,
   return options;
 }
 
-// Leaves out the tokens that were revoked together with their agent's key.
-Result<gateway::http::TokenTable> read_valid_tokens(const Config& config) {
-  const std::string& path = config.http.tokens;
-  const Result<KeyFileText> file = read_key_file(path);
-  if (!file) return std::unexpected(file.error());
-  if (const Status own = check_own(file->mode, path); !own) return std::unexpected(own.error());
-  Result<gateway::http::TokenTable> tokens = gateway::http::parse_tokens(file->text, path);
-  if (!tokens || config.serve_key.empty()) return tokens;
-  const Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
-  if (!keys) return keys.error().code == Code::kNotFound ? tokens : std::unexpected(keys.error());
-  for (const IdentityPtr& who : gateway::http::remove_revoked(*tokens, file->text, keys->text))
-    log_warning(
-        fmt::format("{} belongs to agent '{}', whose key was revoked; remove it "
-                    "with `waggle token revoke`",
-                    who->key, who->agent.value()));
-  return tokens;
-}
-
-}  // namespace
-
 Result<HttpCredentials> read_http_credentials(const Config& config) {
   const gateway::http::Settings& settings = config.http;
   HttpCredentials credentials;
   if (!settings.tokens.empty()) {
-    auto tokens = read_valid_tokens(config);
-    if (!tokens) return std::unexpected(tokens.error());
-    credentials.tokens = *std::move(tokens);
+    Status read = credentials.token_files.read_tokens(config);
+    if (read) read = credentials.token_files.read_revocations(config);
+    if (!read) return std::unexpected(read.error());
+    credentials.tokens = credentials.token_files.valid_tokens();
   }
   if (!settings.tls_cert.empty() && !settings.tls_key.empty()) {
     auto tls = gateway::http::load_tls(settings.tls_cert, settings.tls_key);
@@ -89,6 +75,39 @@ Result<HttpCredentials> read_http_credentials(const Config& config) {
     credentials.tls = *std::move(tls);
   }
   return credentials;
+}
+
+}  // namespace
+
+Status TokenFiles::read_tokens(const Config& config) {
+  const std::string& path = config.http.tokens;
+  Result<KeyFileText> file = read_key_file(path);
+  if (!file) return to_status(file);
+  if (Status own = check_own(file->mode, path); !own) return own;
+  Result<gateway::http::TokenTable> tokens = gateway::http::parse_tokens(file->text, path);
+  if (!tokens) return to_status(tokens);
+  listed_ = *std::move(tokens);
+  token_text_ = std::move(file->text);
+  return {};
+}
+
+Status TokenFiles::read_revocations(const Config& config) {
+  if (config.serve_key.empty()) return {};
+  Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
+  if (!keys) return keys.error().code == Code::kNotFound ? Status() : to_status(keys);
+  authorized_text_ = std::move(keys->text);
+  return {};
+}
+
+gateway::http::TokenTable TokenFiles::valid_tokens() const {
+  gateway::http::TokenTable tokens = listed_;
+  for (const IdentityPtr& who :
+       gateway::http::remove_revoked(tokens, token_text_, authorized_text_))
+    log_warning(
+        fmt::format("{} belongs to agent '{}', whose key was revoked; remove it "
+                    "with `waggle token revoke`",
+                    who->key, who->agent.value()));
+  return tokens;
 }
 
 std::string HttpEndpoint::url() const {
@@ -125,14 +144,25 @@ Result<std::unique_ptr<HttpEndpoint>> open_http(const std::optional<HttpSettings
 
 HttpService::HttpService(const HttpEndpoint& endpoint, const Config& config,
                          const HttpCoordinator& coordinator)
-    : gateway_(gateway_options(config, coordinator),
-               {endpoint.credentials.tokens, coordinator.rules}),
+    : token_files_(endpoint.credentials.token_files),
+      permissions_{endpoint.credentials.tokens, coordinator.rules},
+      gateway_(gateway_options(config, coordinator), permissions_),
       listener_(endpoint.socket, within_file_limit(config.http), endpoint.credentials.tls,
                 gateway_) {}
 
-void HttpService::reload(HttpCredentials credentials, AccessRulesPtr rules) {
-  gateway_.set_permissions({std::move(credentials.tokens), std::move(rules)});
-  listener_.set_tls(std::move(credentials.tls));
+void HttpService::set_tokens(TokenFiles files, gateway::http::TokenTable valid) {
+  token_files_ = std::move(files);
+  permissions_.tokens = std::move(valid);
+  apply_permissions();
+}
+
+void HttpService::set_rules(AccessRulesPtr rules) {
+  permissions_.rules = std::move(rules);
+  apply_permissions();
+}
+
+void HttpService::apply_permissions() {
+  gateway_.set_permissions(permissions_);
   listener_.interrupt_all();
 }
 

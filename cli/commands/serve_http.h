@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "cli/commands/commands.h"
 #include "gateway/http/gateway.h"
@@ -13,12 +14,26 @@
 
 namespace waggle::cli {
 
-// The contents of the token and TLS files.
+// The last valid contents of the two files that decide which tokens are valid.
+class TokenFiles {
+ public:
+  // A failure changes nothing.
+  [[nodiscard]] Status read_tokens(const Config& config);
+  [[nodiscard]] Status read_revocations(const Config& config);
+  // Leaves out the tokens that were revoked together with their agent's key.
+  [[nodiscard]] gateway::http::TokenTable valid_tokens() const;
+
+ private:
+  gateway::http::TokenTable listed_;
+  std::string token_text_;
+  std::string authorized_text_;
+};
+
 struct HttpCredentials {
+  TokenFiles token_files;
   std::optional<gateway::http::TokenTable> tokens;
   gateway::http::TlsContext tls;
 };
-[[nodiscard]] Result<HttpCredentials> read_http_credentials(const Config& config);
 
 // Gets an error that a further option of `serve` would cure, and decides whether it is fatal.
 using OnMissing = std::function<Status(const Error&)>;
@@ -46,6 +61,7 @@ struct HttpCoordinator {
   std::string endpoint;
   Backend backend;
   AccessRulesPtr rules;
+  LocalUsers users;
   std::function<void(const AccessNote&)> on_access;
   gateway::http::CopyStamps& stamps;
 };
@@ -56,9 +72,17 @@ class HttpService {
   HttpService(const HttpEndpoint& endpoint, const Config& config,
               const HttpCoordinator& coordinator);
 
-  void reload(HttpCredentials credentials, AccessRulesPtr rules);
+  // One thread calls these.
+  [[nodiscard]] const TokenFiles& token_files() const { return token_files_; }
+  void set_tokens(TokenFiles files, gateway::http::TokenTable valid);
+  void set_rules(AccessRulesPtr rules);
+  void set_tls(gateway::http::TlsContext tls) { listener_.set_tls(std::move(tls)); }
 
  private:
+  void apply_permissions();
+
+  TokenFiles token_files_;
+  gateway::http::Permissions permissions_;
   gateway::http::Gateway gateway_;
   gateway::http::Listener listener_;
 };

@@ -90,9 +90,8 @@ Result<Report> remove_tokens(const std::string& name, const gateway::http::Token
   if (revoked == 0)
     return failed(Code::kNotFound, "no token has that id or agent; see `waggle token ls`");
   text = kept;
-  return Report{
-      Json::object({{"revoked", revoked}}),
-      fmt::format("revoked {}; send HUP to the coordinator\n", counted(revoked, "token"))};
+  return Report{Json::object({{"revoked", revoked}}),
+                fmt::format("revoked {}\n", counted(revoked, "token"))};
 }
 
 Result<Report> edit_tokens(const CommandLine& line, const std::string& path, bool adds) {

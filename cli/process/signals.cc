@@ -14,14 +14,18 @@
 
 namespace waggle::cli {
 
-Signals::Signals(Quit quit) {
+bool Signals::ignores(int signal) {
+  struct sigaction action{};
+  return sigaction(signal, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+Signals::Signals(Quit quit, IgnoredHangup hangup) {
   sigset_t wanted;
   sigemptyset(&wanted);
   for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGQUIT}) {
     if (signal == SIGQUIT && quit == Quit::kLeft) continue;
     // What the caller ignores (nohup, a background job) stays ignored.
-    struct sigaction before{};
-    if (sigaction(signal, nullptr, &before) == 0 && before.sa_handler == SIG_IGN) continue;
+    if (ignores(signal) && (signal != SIGHUP || hangup == IgnoredHangup::kLeft)) continue;
     sigaddset(&wanted, signal);
   }
   pthread_sigmask(SIG_BLOCK, &wanted, nullptr);
@@ -50,9 +54,7 @@ DeferredSignals::DeferredSignals() {
   sigemptyset(&deferred);
   // A signal that is blocked becomes pending even if it is ignored.
   for (const int signal : {SIGTERM, SIGINT, SIGHUP})
-    if (struct sigaction action{};
-        sigaction(signal, nullptr, &action) == 0 && action.sa_handler != SIG_IGN)
-      sigaddset(&deferred, signal);
+    if (!Signals::ignores(signal)) sigaddset(&deferred, signal);
   pthread_sigmask(SIG_BLOCK, &deferred, &before_);
 }
 

@@ -17,10 +17,14 @@ namespace waggle::cli {
 class Signals {
  public:
   enum class Quit : std::uint8_t { kLeft, kTaken };
-  explicit Signals(Quit quit = Quit::kLeft);
+  // With kTaken, HUP arrives even if the caller ignores it, as nohup does.
+  enum class IgnoredHangup : std::uint8_t { kLeft, kTaken };
+  explicit Signals(Quit quit = Quit::kLeft, IgnoredHangup hangup = IgnoredHangup::kLeft);
   Signals(const Signals&) = delete;
   Signals& operator=(const Signals&) = delete;
 
+  // True if the caller has set the signal to be ignored.
+  [[nodiscard]] static bool ignores(int signal);
   // Readable when one came.
   [[nodiscard]] int fd() const { return fd_; }
   // The one that came; 0: none.

@@ -165,6 +165,9 @@ struct SynchronizerConfig {
   // If set, writes that grow the state are deferred while the whole process uses more memory.
   // 0 stands for three quarters of its cgroup's limit, or of the machine's memory.
   std::optional<std::uint64_t> memory_budget_bytes = {};
+  // Without keys, a local endpoint serves only this process's user, root, and these Unix users:
+  // names, numeric ids, or "*" for everyone.
+  std::vector<std::string> allowed_users = {};
 };
 
 struct AgentPresence {
@@ -193,8 +196,8 @@ class StateSynchronizer {
   StateSynchronizer(const StateSynchronizer&) = delete;
   StateSynchronizer& operator=(const StateSynchronizer&) = delete;
 
-  // Reads the authorized keys again: whose key is gone is told, ended and heard no more. Failures:
-  // those of the file; all stays as it was then.
+  // Reads the authorized keys again at once, which otherwise happens within two seconds of a
+  // change. The sessions of removed keys end. If the file cannot be loaded, nothing changes.
   Expected<void> reload_keys();
   // Where agents dial, with the port that was taken.
   [[nodiscard]] std::string endpoint() const;

@@ -25,6 +25,12 @@ class Hangup(program.Case):
     def test_a_reload_does_not_stop_it(self):
         self.assert_survives_a_reload(self.serve("--memory"))
 
+    def test_it_reloads_under_nohup(self):
+        coordinator = self.start(program.PROGRAM, "serve", "--json", "--memory", "--listen",
+                                 "tcp://127.0.0.1:0", program="nohup")
+        self.endpoint = coordinator.wait_for("ready")["endpoint"]
+        self.assert_survives_a_reload(coordinator)
+
     def test_closing_its_terminal_stops_it(self):
         master, slave = pty.openpty()
         self.addCleanup(os.close, slave)

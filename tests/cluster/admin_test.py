@@ -121,8 +121,10 @@ class Administration(DatabaseCase):
         plain = '[[policy]]\nprefix = "p/"\nstrategy = "fww"\n'
         inline = '[[policy]]\nprefix = "n/"\nschema = \'{"type":"number","minimum":1}\'\n'
         by_file = '# the same\n[[policy]]\nschema = "schema.json"\nprefix = "n/"\n'
-        first = self.node("a", "--access-rules", rules, config=plain + inline)
-        second = self.node("b", "--access-rules", rules, config=by_file + plain)
+        copy = self.directory / "copy.toml"
+        copy.write_text(rules.read_text())
+        self.node("a", "--access-rules", rules, config=plain + inline)
+        self.node("b", "--access-rules", copy, config=by_file + plain)
         self.assertEqual(differences(), {})
 
         schema.write_text('{"type": "string"}')
@@ -136,9 +138,8 @@ class Administration(DatabaseCase):
         self.stop(third)
 
         rules.write_text(rules.read_text().replace("read", "write"))
-        first.signal(signal.SIGHUP)
         wait_until(lambda: differences() == {"access_rules": [["a"], ["b"]]}, "the new rules")
-        second.signal(signal.SIGHUP)
+        copy.write_text(rules.read_text())
         wait_until(lambda: not differences(), "both nodes to have them")
 
     def test_metrics_and_health_show_roles_and_an_outage(self):

@@ -3,7 +3,6 @@
 import http.client
 import json
 import shutil
-import signal
 import socket
 import subprocess
 
@@ -76,7 +75,7 @@ class Http(RemedyCase):
         self.restart(server, *self.http)
         self.assertEqual(status(self.port, "/v1/whoami"), 200)
 
-    def test_a_new_token_ends_a_401_after_sighup(self):
+    def test_a_new_token_ends_a_401(self):
         file = ("--tokens", "tokens")
 
         def new_token(agent):
@@ -88,10 +87,9 @@ class Http(RemedyCase):
         server = self.serve(*self.http, "--http-tokens", "tokens")
         self.assertEqual([one["agent"] for one in self.json("token", "ls", *file)["tokens"]],
                          ["bob"])
-        added = new_token("ada")
-        for headers in ({}, revoked, added):
+        for headers in ({}, revoked):
             self.assertEqual(status(self.port, "/v1/whoami", **headers), 401)
-        server.signal(signal.SIGHUP)
+        added = new_token("ada")
         server.wait_for_message("HTTP credentials reloaded")
         self.assertEqual(status(self.port, "/v1/whoami", **added), 200)
 
@@ -101,7 +99,10 @@ class Http(RemedyCase):
         write = ("/v1/put", {"key": "plan", "value": "north"})
         browser = {"Host": "waggle.example:8080", "Origin": "http://waggle.example:8080"}
         self.assertEqual(status(passing, *write, **browser), 403)
-        self.restart(server, *self.http, "--http-allowed-hosts", "waggle.example")
+        token = self.out("token", "new", "ada", "--tokens", "tokens").strip()
+        browser["Authorization"] = f"Bearer {token}"
+        self.restart(server, *self.http, "--http-allowed-hosts", "waggle.example",
+                     "--http-tokens", "tokens")
         self.assertEqual(status(rewriting, *write, **browser), 403)
         self.assertEqual(status(passing, *write, **browser), 200)
 

@@ -44,7 +44,6 @@ class StartingAndConnecting(RemedyCase):
         self.assertIn("not authorized", self.expect(7, "status", *keys).stderr)
         self.assertEqual(self.json("keys", "ls", *file)["agent"], "bob")
         self.out("keys", "authorize", "ada.key.pub", "--id", "ada", *file)
-        server.signal(signal.SIGHUP)
         server.wait_for_message("2 keys authorized")
         self.put("plan", "north", *keys)
 

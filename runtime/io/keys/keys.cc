@@ -25,7 +25,7 @@ constexpr std::uint64_t kSigningKey = 2;
 constexpr std::uint64_t kStoreKey = 3;
 constexpr const char* kHeading =
     "# Keys that may connect to this coordinator. Edit with `waggle keys authorize` and\n"
-    "# `waggle keys revoke`. A running coordinator reloads this file on SIGHUP.\n";
+    "# `waggle keys revoke`. A running coordinator reloads this file when it changes.\n";
 
 void prepare_sodium() {
   WAGGLE_CHECK(sodium_init() >= 0, "libsodium cannot be initialised");

@@ -237,13 +237,24 @@ class Exposure(AuthCase):
         self.tls = None
         self.assertRaises((OSError, http.client.BadStatusLine), self.fetch, "/healthz")
         self.new_certificate()
-        self.assertRaises(ssl.SSLCertVerificationError, self.fetch, "/healthz")
-        self.reload()
+        self.reload("TLS certificate reloaded")
         self.put("k", "v" * 900_000)
         self.assertEqual(len(next_event(stream)["value"]), 900_000)
 
+    def test_a_request_through_a_proxy_needs_a_token(self):
+        self.serve_http("--memory")
+        for name in ("Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-IP"):
+            refusal = self.put("k", headers={name: "203.0.113.9"}, status=403)
+            self.assertIn("--http-tokens", refusal["text"])
+        self.token = self.new_token("boss")
+        self.serve_http("--memory", *TOKENS)
+        self.put("k", headers={"X-Forwarded-For": "203.0.113.9"})
+
     def test_other_hosts_and_origins_are_refused(self):
-        self.serve_http("--memory", "--http-allowed-hosts", "a.example, B.example")
+        hosts = ("--http-allowed-hosts", "a.example, B.example")
+        self.assertIn("needs bearer tokens", self.refusal(7, *hosts))
+        self.token = self.new_token("boss")
+        self.serve_http("--memory", *hosts, *TOKENS)
         for host in ("localhost:1", "[::1]:1", "b.EXAMPLE"):
             self.put("k", headers={"Host": host, "Origin": f"https://{host}"})
         for host in ("c.example", "127.0.0.1.example", "localhost.example", "x.a.example"):
