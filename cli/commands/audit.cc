@@ -139,6 +139,9 @@ int audit(const CommandLine& line, const Config& config) {
   const bool sound = count(Verdict::kForged) == 0 && count(Verdict::kNoKey) == 0 &&
                      (!line.audit.strict || count(Verdict::kUnsigned) == 0);
   if (!sound) return fail({Code::kCorrupt, sum}, line.json);
+  if (count(Verdict::kSigned) == 0)
+    return fail({Code::kCorrupt, "nothing was verified, because no value is signed: " + sum},
+                line.json);
   if (!line.json) say(sum);
   return kExitDone;
 }

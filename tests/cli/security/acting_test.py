@@ -57,7 +57,8 @@ class Acting(IntervalCase):
         bob = self.idle_agent("bob", *NEVER, *key("bob"))
         bob.ask(op="get", key="plan", id=1)
         self.out("state", "put", "plan", '{"l":2,"r":1}', "--type", "json", *key(LONG))
-        listed = self.out("audit", "verify", "--authorized-keys", "authorized_keys", *key("ada"))
+        listed = self.expect(1, "audit", "verify", "--authorized-keys", "authorized_keys",
+                             *key("ada")).stdout
         self.assertNotIn(LONG, listed)
         bob.send({"op": "put", "key": "plan", "value": {"l": 1, "r": 2}, "id": 2},
                  {"op": "delta", "id": 3})

@@ -29,7 +29,9 @@ class Audit(program.Case):
         agent.send({"op": "put", "key": "order/1", "value": 7}, {"op": "incr", "key": "n", "id": 2})
         agent.wait_for("settled", id=2)
         self.out("state", "put", "plain", "x")
-        told = self.out("audit", "verify", "--authorized-keys", self.authorized)
+        done = self.expect(1, "audit", "verify", "--authorized-keys", self.authorized)
+        self.assertIn("no value is signed", done.stderr)
+        told = done.stdout
         self.assertRegex(told, r"order/1 +1 +a +unsigned")
         self.assertNotRegex(told, r"plain|\bn\b")
 
