@@ -24,8 +24,11 @@ void warn_if_unreachable(Config config) {
 }
 
 Status add_guard(const Worktree& worktree, const std::vector<WorktreePtr>& related) {
-  const Status done = guard::write_scripts(worktree);
-  return done ? guard::add_hooks(worktree, related) : done;
+  Status done = guard::write_scripts(worktree);
+  if (done) done = guard::add_hooks(worktree, related);
+  if (!done) return done;
+  const std::string problem = guard::hook_problem(worktree);
+  return problem.empty() ? Status() : failed(Code::kRejected, problem);
 }
 
 Status remove_guard(const Worktree& worktree, const std::vector<WorktreePtr>& related) {

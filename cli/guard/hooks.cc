@@ -175,9 +175,8 @@ Status add_hooks(const Worktree& worktree, const std::vector<WorktreePtr>& relat
   if (worktree.hooks.empty()) return added;
   const fs::path fallback = user_hook_file(worktree, kPreCommitHook);
   if (fallback.empty() || !add_call(fallback, kPreCommitHook)) return added;
-  say(fmt::format("the guard checks only `git commit` in '{}': {}", worktree.root.string(),
-                  added.error().text));
-  return {};
+  return failed(added.error().code,
+                added.error().text + " (until then, the guard checks only `git commit`)");
 }
 
 Status remove_hooks(const Worktree& worktree, const std::vector<WorktreePtr>& related) {

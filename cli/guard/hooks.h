@@ -10,8 +10,9 @@ namespace waggle::cli::guard {
 
 // Adds the hook that checks commits. Git ignores the file if it is new and inside the worktree.
 [[nodiscard]] Status add_transaction_hook(const Worktree& worktree);
-// Adds all hooks, some of which may be files of the project. Warns if only `git commit` can be
-// checked, and fails if nothing can. `related` is the result of related_worktrees().
+// Adds all hooks, some of which may be files of the project. Fails unless all commits can be
+// checked, but then still guards `git commit` if it can. `related` is the result of
+// related_worktrees().
 [[nodiscard]] Status add_hooks(const Worktree& worktree, const std::vector<WorktreePtr>& related);
 [[nodiscard]] Status remove_hooks(const Worktree& worktree,
                                   const std::vector<WorktreePtr>& related);

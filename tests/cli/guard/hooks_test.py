@@ -34,7 +34,7 @@ class Hooks(GuardCase):
 
     def test_only_git_commit_is_checked_beside_a_foreign_transaction_hook(self) -> None:
         (self.hooks / "reference-transaction").symlink_to("/bin/true")
-        self.assertIn("checks only `git commit`", self.sh("waggle guard install --swarm shop 2>&1"))
+        self.refused("waggle guard install --swarm shop", reason="checks only `git commit`")
         self.refused("echo more >>taken; git commit -am change")
         self.refused("waggle guard status", reason="is a link")
         self.assert_removes_cleanly()
