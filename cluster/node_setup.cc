@@ -1,9 +1,11 @@
 #include "cluster/node_setup.h"
 
+#include <cerrno>
 #include <filesystem>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <sys/stat.h>
 
 #include "cluster/postgres/schema.h"
 #include "cluster/security.h"
@@ -36,9 +38,8 @@ Status prepare_directory(const std::filesystem::path& path) {
                   path.string() +
                       ": holds a single coordinator's store; copy it into the cluster with `waggle "
                       "cluster import`, and give the node an empty directory");
-  std::filesystem::create_directory(path, error);
-  if (!error) return {};
-  return failed(Code::kRejected, system_text(path, "cannot create the directory", error.value()));
+  if (std::filesystem::is_directory(path, error) || mkdir(path.c_str(), 0700) == 0) return {};
+  return failed(Code::kRejected, system_text(path, "cannot create the directory", errno));
 }
 
 // Schema version 1 let swarms have the names that now address shards.

@@ -240,7 +240,7 @@ Status HeadMarker::make(const std::string& file, const Heads& heads) {
   const std::string fresh = file + ".new";
   std::string bytes = slot_bytes(1, heads);
   bytes.resize(2 * kSlotBytes);  // later writes need no space
-  const int out = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+  const int out = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (out < 0) return failed(Code::kUnavailable, system_text(fresh, "cannot be created", errno));
   int error = write_all(out, bytes, 0);
   if (error == 0 && fsync(out) != 0) error = errno;

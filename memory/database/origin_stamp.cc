@@ -75,7 +75,7 @@ bool is_backdated(const fs::path& path) {
 }
 
 Status write_synced_file(const fs::path& path, const std::string& text) {
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   const bool written =
       file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text) && fsync(file) == 0;
   const int error = errno;

@@ -20,11 +20,13 @@
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
+#include <sys/stat.h>
 
 #include "base/check.h"
 #include "base/parse_number.h"
 #include "memory/database/rocksdb_opened_db.h"
 #include "memory/database/rocksdb_zeroed_log.h"
+#include "memory/database/store_directory.h"
 #include "memory/database/system_cause.h"
 #include "memory/encryption/file_cipher.h"
 #include "memory/encryption/rocksdb_encryption.h"
@@ -304,6 +306,8 @@ Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
                              const DatabaseOptions& options) {
   std::error_code ignored;
   std::filesystem::remove_all(path, ignored);
+  // RocksDB's files are readable by all, so the directory protects them. Open reports a failure.
+  (void)mkdir(path.c_str(), 0700);
   RocksdbDatabase made(path, kind, options.key);
   rocksdb::DBOptions settings = database_settings(options, made.env_.get(), Recovery::kStrict);
   settings.listeners.push_back(made.background_);
@@ -352,6 +356,9 @@ Result<std::unique_ptr<RocksdbDatabase>> RocksdbDatabase::open(const std::string
   // The old logs are in tables now, and gone.
   if (!opened->read_only()) opened->background_->note_manifest();
   if (Status known = opened->check_meta(); !known) return std::unexpected(known.error());
+  // Only now is the directory known to be a store's.
+  if (access == Access::kWrite)
+    if (Status hidden = make_private(path); !hidden) return std::unexpected(hidden.error());
   return opened;
 }
 

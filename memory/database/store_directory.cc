@@ -30,6 +30,7 @@ bool is_ours(const std::string& name) {
          name == StoreDirectory::kDatabase || name == StoreDirectory::kUnfinished ||
          name == StoreDirectory::kRestoring || name == StoreDirectory::kSocket ||
          name == StoreDirectory::kUnsynced || name == StoreDirectory::kOrigin ||
+         name == StoreDirectory::kErasures ||
          name == std::string(StoreDirectory::kMarker) + ".new" ||
          name == "lost+found";  // of a file system's own root
 }
@@ -65,6 +66,19 @@ std::string absolute_path(const std::string& path) {
   std::error_code error;
   const fs::path absolute = fs::absolute(path, error);
   return error ? path : absolute.string();
+}
+
+Status make_private(const std::string& path) {
+  struct stat info{};
+  if (stat(path.c_str(), &info) != 0 || (info.st_mode & 077) == 0 ||
+      chmod(path.c_str(), info.st_mode & 0700) == 0)
+    return {};
+  const int error = errno;
+  if (stat(fs::path(path).parent_path().c_str(), &info) == 0 && (info.st_mode & 077) == 0)
+    return {};
+  return failed(Code::kRejected,
+                system_text(path, "is open to other users and cannot be made private", error) +
+                    "; run as its owner, or give the directory around it the mode 700");
 }
 
 Status sync_directory(const std::string& path) {
@@ -111,7 +125,7 @@ Status StoreDirectory::make_directory() const {
   }
   if (errno != ENOENT)
     return failed(Code::kRejected, system_text(path_, "cannot be used as a store", errno));
-  if (mkdir(path_.c_str(), 0750) != 0 && errno != EEXIST) {
+  if (mkdir(path_.c_str(), 0700) != 0 && errno != EEXIST) {
     if (errno == ENOENT)
       return failed(Code::kRejected, path_ +
                                          ": its parent directory does not exist; create it, or "
@@ -258,7 +272,7 @@ Status StoreDirectory::check_in_place() const {
 
 Status StoreDirectory::lock() {
   const std::string name = file(kLock);
-  lock_ = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+  lock_ = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (lock_ < 0) {
     const Code code = errno == ENOSPC ? Code::kUnavailable : Code::kRejected;
     return failed(

@@ -35,6 +35,7 @@ class StoreDirectory {
   static constexpr std::string_view kMarker = "HEAD";
   static constexpr std::string_view kUnsynced = "UNSYNCED";
   static constexpr std::string_view kOrigin = "ORIGIN";
+  static constexpr std::string_view kErasures = "erasures";
   static constexpr std::string_view kDatabase = "db";
   static constexpr std::string_view kUnfinished = "db.new";
   static constexpr std::string_view kRestoring = "db.restore";
@@ -97,6 +98,9 @@ class StoreDirectory {
 
 // A store that is opened by this path survives a change of the working directory.
 [[nodiscard]] std::string absolute_path(const std::string& path);
+// Takes all permissions from the group and others. Only for an entry that the store has created:
+// the directory around it may be the user's, and keeps its mode.
+[[nodiscard]] Status make_private(const std::string& path);
 // Makes the entries of a directory durable.
 [[nodiscard]] Status sync_directory(const std::string& path);
 // "PATH: TEXT (strerror)"

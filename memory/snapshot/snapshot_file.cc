@@ -81,21 +81,25 @@ Status SnapshotFile::open(const std::string& file, bool replace) {
 
 // One process writes it at a time, by a lock. The one before may have renamed it between our
 // opening and locking it: then the open file is its finished snapshot and not to be touched.
+// A leftover is deleted instead of reused, because other users may be able to read it.
 Status SnapshotFile::take_part() {
   while (true) {
-    const int fd = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0640);
+    int fd = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    const bool existed = fd < 0 && errno == EEXIST;
+    if (existed) fd = ::open(part_.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) return file_error(part_, "cannot be written", errno);
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
       ::close(fd);
       return failed(Code::kUnavailable, part_ + ": another process is writing this snapshot");
     }
-    if (!same_file(fd, part_)) {
-      ::close(fd);
-      continue;
+    const bool in_place = same_file(fd, part_);
+    if (in_place && !existed) {
+      fd_ = fd;
+      return {};
     }
-    fd_ = fd;
-    if (ftruncate(fd_, 0) != 0) return file_error(part_, "cannot be written", errno);
-    return {};
+    const int error = in_place && unlink(part_.c_str()) != 0 ? errno : 0;
+    ::close(fd);
+    if (error != 0) return file_error(part_, "cannot be replaced", error);
   }
 }
 
