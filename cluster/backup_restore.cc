@@ -10,6 +10,7 @@
 #include "cluster/postgres/schema.h"
 #include "cluster/postgres/shard_log.h"
 #include "memory/replicated/snapshot_dump.h"
+#include "memory/snapshot/erasures.h"
 
 namespace waggle::cluster {
 namespace {
@@ -80,15 +81,15 @@ Result<DatabaseAddress> begin_restore(const ClusterOptions& options) {
 }
 
 Result<CheckpointInfo> upload_saved_shard(ShardLog log, const RecordSealer& sealer,
-                                          SnapshotInput& input,
-                                          const ClusterManifest::Shard& saved) {
+                                          SnapshotInput& input, const ClusterManifest::Shard& saved,
+                                          const std::vector<AuxRow>& erasures) {
   if (const Status found = input.select(saved.range); !found) return std::unexpected(found.error());
   const Result<std::int64_t> id = log.new_checkpoint_id();
   if (!id) return std::unexpected(id.error());
   CheckpointInfo checkpoint{.id = *id};
   SnapshotReader reader(input.name(), input.source());
   Status uploaded;  // kept apart, because the reader would blame the file
-  const Status read = dump_snapshot(reader, sealer, *id, [&](auto part, auto body) {
+  const Status read = dump_snapshot(reader, erasures, sealer, *id, [&](auto part, auto body) {
     checkpoint.size += std::ssize(body);
     return uploaded = log.write_part(*id, part, body);
   });
@@ -106,6 +107,9 @@ Result<RestoredCluster> restore_cluster(const ClusterOptions& options, const Sto
     return std::unexpected(opened.error());
   Result<ClusterSnapshot> snapshot = check_cluster_snapshot(input);
   if (!snapshot) return std::unexpected(snapshot.error());
+  for (CheckedSnapshot& shard : snapshot->shards)
+    if (const Status found = find_later_erasures(file, {file_key, key}, shard); !found)
+      return std::unexpected(found.error());
   const ClusterManifest& manifest = snapshot->manifest;
   const Result<DatabaseAddress> address = begin_restore(options);
   if (!address) return restore_not_finished(address.error());
@@ -116,8 +120,9 @@ Result<RestoredCluster> restore_cluster(const ClusterOptions& options, const Sto
 
   Json shards{Json::Array{}};
   for (std::int64_t shard = 0; shard < std::ssize(manifest.shards); ++shard) {
-    const auto checkpoint = upload_saved_shard({database, shard}, {address->cluster_id, shard, key},
-                                               input, manifest.shards[shard]);
+    const auto checkpoint =
+        upload_saved_shard({database, shard}, {address->cluster_id, shard, key}, input,
+                           manifest.shards[shard], snapshot->shards[shard].erasures);
     if (!checkpoint) return restore_not_finished(checkpoint.error());
     shards.push(Json::object(
         {{"shard", shard}, {"checkpoint", checkpoint->id}, {"size", checkpoint->size}}));

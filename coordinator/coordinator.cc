@@ -47,8 +47,7 @@ void Coordinator::step(const Event& event, const Now& now, Actions& actions) {
   step_->begin(now, actions);
   if (!std::exchange(started_, true)) {
     next_sweep_ = now.monotonic + kSweepInterval;
-    for (const auto& [id, swarm] : swarms_->touch_all()) swarm->ledger.commit_migrated_records();
-    swarms_->notify(&SwarmService::restore);
+    for (const auto& [id, swarm] : swarms_->touch_all()) swarm->restore();
     rounds_->restore();
   }
   // The events of one turn share their time, so only the first one follows a stall.

@@ -54,6 +54,17 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
   writes.add_handler(mail);
 }
 
+void Swarm::restore() {
+  ledger.commit_migrated_records();
+  const std::vector<Key> purged = ledger.repeat_purges();
+  notify(&SwarmService::restore);
+  for (const Key& key : purged) {
+    conflicts.on_purged(key);
+    values.on_purged(key);
+    proposals.on_purged(key);
+  }
+}
+
 void Swarm::note_if_public() {
   if (filter.public_rights()->everything(Act::kRead)) ledger.mark_public();
 }

@@ -43,6 +43,8 @@ struct Swarm {
   void notify(Hook hook, const Args&... args) const {
     for (SwarmService* service : services) (service->*hook)(args...);
   }
+  // Applies what a migration or a restore has left to do, and rebuilds the services' state.
+  void restore();
   // Stores and broadcasts what the current group changed.
   void finish_group();
   // Keeps SwarmRow::public_through up to date.

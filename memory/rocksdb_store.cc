@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cerrno>
 #include <chrono>
+#include <filesystem>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -23,6 +24,7 @@
 #include "memory/rocksdb_migration.h"
 #include "memory/rows/rocksdb_rows.h"
 #include "memory/rows/store_keys.h"
+#include "memory/snapshot/erasures.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 
 namespace waggle {
@@ -123,6 +125,10 @@ class Store final : public RocksdbStore {
   void close();
 
   const RocksdbOptions options_;
+  // A node keeps each shard in a subdirectory.
+  const std::string data_directory_ =
+      options_.external ? std::filesystem::path(options_.path).parent_path().string()
+                        : options_.path;
   // In the order of opening; closed the other way round: the lock goes last.
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
@@ -164,6 +170,7 @@ Status Store::open_directory() {
   if (*found == StoreDirectory::Found::kNew)
     if (Status made = make(); !made) return made;
   if (Status opened = open_database(); !opened) return opened;
+  if (Status hidden = make_private(marker_file()); !hidden) return hidden;
   const Status recovered = coordinator() ? recover_heads() : recover_batch_count();
   return recovered ? migrate(*database_) : recovered;
 }
@@ -382,8 +389,9 @@ CommitResult Store::commit(const Batch& batch) {
   add_rows(*database_, batch.rows, batch_);
   if (!coordinator() && batch.sync) add_batch_count(*database_, ++batches_, batch_);
   const bool sync = options_.sync && batch.sync;
-  if (!write_batch(log_ ? log_->append(batch.rows, batch_) : Status(), sync))
-    return CommitResult::kUnknown;
+  Status built = log_ ? log_->append(batch.rows, batch_) : Status();
+  if (built && log_) built = queue_erasures(data_directory_, *database_, options_.key, batch.rows);
+  if (!write_batch(built, sync)) return CommitResult::kUnknown;
   if (sync && !confirm_in_place()) return CommitResult::kUnknown;
   ++commits_;
   synced_commits_ += sync ? 1 : 0;

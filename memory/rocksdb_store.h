@@ -7,6 +7,7 @@
 //   HEAD          the marker: heads that were synced, beside the database
 //   ORIGIN        only with `checks_origin`, see database/origin_stamp.h
 //   UNSYNCED      only without `sync`, see database/unsynced_mark.h
+//   erasures/     only with scheduled snapshots, see snapshot/erasures.h
 //   db/           the RocksDB database
 //
 // Safety: commit() returns kDone for a batch with `sync` only after the write-ahead log was synced.

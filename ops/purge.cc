@@ -42,11 +42,15 @@ bool may_have_values(ClientExecutor& executor, const Key& key) {
   return found || !read;
 }
 
+std::chrono::milliseconds purge_timeout(const Arguments& arguments) {
+  return std::chrono::milliseconds(arguments.has("timeout") ? arguments.millis("timeout")
+                                                            : kDefaultPurgeWaitMillis);
+}
+
 // Waits for the purges and compactions that were committed before the call, but not for later ones.
 // Returns the status that shows them done.
 Result<QueryResult> wait_until_erased(ClientExecutor& executor, const Arguments& arguments) {
-  const std::chrono::milliseconds timeout(arguments.has("timeout") ? arguments.millis("timeout")
-                                                                   : kDefaultPurgeWaitMillis);
+  const std::chrono::milliseconds timeout = purge_timeout(arguments);
   const auto start = std::chrono::steady_clock::now();
   auto healthy_at = start;
   std::uint64_t target = 0;
@@ -68,6 +72,24 @@ Result<QueryResult> wait_until_erased(ClientExecutor& executor, const Arguments&
               : "the wait timed out; a running backup or a lack of disk space delays this");
     pause_for(kPurgePoll);
   }
+}
+
+// Waits until the directory of scheduled snapshots has every purge that preceded `status`.
+Status wait_until_logged(ClientExecutor& executor, Result<QueryResult> status,
+                         std::chrono::steady_clock::time_point deadline) {
+  const auto first = status_counter(*status, "store_purge_moves");
+  // The move that was running may have missed the purge.
+  for (auto moves = first; moves && *moves < *first + 2;) {
+    if (std::chrono::steady_clock::now() >= deadline)
+      return failed(
+          Code::kTimeout,
+          "the snapshot directory is slow or cannot be written; see the coordinator's log");
+    pause_for(kPurgePoll);
+    status = executor.query(StatusQuery{});
+    if (!status) return to_status(status);
+    moves = status_counter(*status, "store_purge_moves");
+  }
+  return {};
 }
 
 void mark_not_found(Reply& reply, const Key& key, const std::string& swarm) {
@@ -94,12 +116,17 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   Result<Reply> reply = commit_overwrite(executor, std::move(entry));
   if (!reply || !reply->ok()) return reply;
   if (arguments.flag("wait")) {
+    const auto deadline = std::chrono::steady_clock::now() + purge_timeout(arguments);
     const Result<QueryResult> erased = wait_until_erased(executor, arguments);
     if (!erased)
       return failed(
           erased.error().code,
           fmt::format("'{}' is purged, but its bytes may still be in the store's files: {}",
                       key.value(), erased.error().text));
+    if (const Status logged = wait_until_logged(executor, *erased, deadline); !logged)
+      return failed(logged.error().code,
+                    fmt::format("'{}' is purged, but a restore may still bring it back: {}",
+                                key.value(), logged.error().text));
   }
   // The outcome has a text if the coordinator found copies of the value.
   if (!known && reply->body.find("text") == nullptr)

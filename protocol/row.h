@@ -44,6 +44,8 @@ enum class AuxTable : char {
   kTrailGaps = 't',         // space -> longest trail, bitmap of hashed entity names
   kTaskStarts = 'q',        // window in ms, "/", group -> recent starts; rate.cc
   kMigratedRecords = 'n',   // key -> MigratedRecord
+  kLaterPurges = 'P',       // key that was purged after the restored snapshot -> "1"
+  kLaterPrivacy = 'Q',      // a row of kPresenceMarkers from after the restored snapshot
   kSchedules = 'z',         // name -> progress and last result; schedule_service.cc
   kLastOffers = 'l',        // hash of a key and an agent -> its last report or offer; last_offers.h
   kSignatures = 'x',        // "prefixes" -> Welcome::signed_prefixes; write_client.cc

@@ -86,6 +86,8 @@ inline constexpr auto kSideTables = [] {
       {kTaskStarts, kDeferred},
       // Until the next start.
       {kMigratedRecords, kDeferred, kErasedByClear},
+      {kLaterPurges, kSynced, kErasedByClear},
+      {kLaterPrivacy, kSynced, kErasedByClear},
       // One for each added schedule.
       {kSchedules, kDeferred, kErasedByClear},
       // The bound is for absent keys. Merges the older half of them into one row.

@@ -25,6 +25,10 @@ class SnapshotDirectory {
   [[nodiscard]] std::string path_for(std::int64_t seconds) const;
   // The snapshots of this series. Creates the directory if its parent exists.
   [[nodiscard]] Result<Files> list() const;
+  // The log for the erasures of that day; see memory/snapshot/erasures.h.
+  [[nodiscard]] std::string erasure_log(std::int64_t seconds) const;
+  // Deletes the logs that are older than the snapshots of every series.
+  [[nodiscard]] Status delete_old_erasure_logs() const;
   // Deletes what killed writers left behind, and runs `work` as the directory's only writer. Does
   // nothing while another process writes there.
   [[nodiscard]] Status try_exclusively(const std::function<Status()>& work) const;

@@ -8,6 +8,7 @@
 #include "cli/process/log.h"
 #include "cluster/sleep.h"
 #include "memory/database/store_directory.h"
+#include "memory/snapshot/erasures.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
@@ -30,7 +31,28 @@ std::int64_t unix_seconds_now() {
 std::jthread SnapshotSchedule::start(const std::string& origin) {
   origin_ = origin;
   const SnapshotDirectory directory(settings_.directory, origin.substr(0, kSnapshotSeriesDigits));
-  return std::jthread([this, directory](const std::stop_token& stop) { run(directory, stop); });
+  // Before the first snapshot. The thread repeats and reports a failure.
+  (void)create_erasure_queue(taker_.data());
+  return std::jthread([this, directory](const std::stop_token& stop) {
+    const std::jthread erasures([&] { move_erasures(directory, stop); });
+    run(directory, stop);
+  });
+}
+
+void SnapshotSchedule::move_erasures(const SnapshotDirectory& directory,
+                                     const std::stop_token& stop) {
+  for (bool running = true; running;) {
+    running = cluster::sleep_for(kSnapshotPollMin, stop);
+    Status done = create_erasure_queue(taker_.data());
+    if (done) done = move_queued_erasures(taker_.data(), directory.erasure_log(unix_seconds_now()));
+    if (done) {
+      ++erasure_moves_;
+      erasures_failing_ = false;
+    } else if (!erasures_failing_.exchange(true)) {
+      log_error("ALARM: a restore would undo the latest purges and privacy settings: " +
+                done.error().text);
+    }
+  }
 }
 
 void SnapshotSchedule::run(const SnapshotDirectory& directory, const std::stop_token& stop) {
@@ -100,6 +122,7 @@ Status SnapshotSchedule::save(const SnapshotDirectory& directory, const std::sto
   if (Status saved = taker_.save(path, previous, origin_, stop); !saved) return saved;
   newest_ = seconds;
   Status deleted = delete_oldest(directory);
+  if (deleted) deleted = directory.delete_old_erasure_logs();
   say("saved the snapshot " + path);
   return deleted;
 }
@@ -124,9 +147,12 @@ Millis SnapshotSchedule::time_until_due() const {
 
 StatusCounters SnapshotSchedule::counters() const {
   const MutexLock lock(mutex_);
-  StatusCounters counters = {{"snapshot_interval_seconds", settings_.interval_millis / 1000},
-                             {"snapshot_failures", failures_},
-                             {"snapshot_failures_in_a_row", failures_in_a_row_}};
+  StatusCounters counters = {
+      {"snapshot_interval_seconds", settings_.interval_millis / 1000},
+      {"snapshot_failures", failures_},
+      {"snapshot_failures_in_a_row", failures_in_a_row_ + (erasures_failing_ ? 1 : 0)}};
+  // Present only while erasures are queued, for `purge --wait`.
+  if (has_queued_erasures(taker_.data())) counters["store_purge_moves"] = erasure_moves_;
   if (const std::int64_t newest = newest_; newest != 0)
     counters["snapshot_age_seconds"] = std::max<std::int64_t>(unix_seconds_now() - newest, 0);
   return counters;

@@ -2,6 +2,7 @@
 
 // Takes a snapshot whenever the newest good one is an interval old. The directory is the only
 // record, so the schedule survives a restart, and nodes that share a directory take turns.
+// A second thread moves the store's erasures to the directory; see memory/snapshot/erasures.h.
 
 #include <atomic>
 #include <cstdint>
@@ -34,6 +35,7 @@ class SnapshotSchedule {
 
  private:
   void run(const SnapshotDirectory& directory, const std::stop_token& stop);
+  void move_erasures(const SnapshotDirectory& directory, const std::stop_token& stop);
   [[nodiscard]] Status step(const SnapshotDirectory& directory, const std::stop_token& stop);
   [[nodiscard]] Status find_newest(const SnapshotDirectory& directory, const std::stop_token& stop);
   [[nodiscard]] Status save(const SnapshotDirectory& directory, const std::stop_token& stop);
@@ -46,7 +48,9 @@ class SnapshotSchedule {
   Instant due_since_ = Instant::never();  // while another process holds the directory's lock
   // Snapshots are identified by their Unix time in seconds.
   std::set<std::int64_t> damaged_;
-  std::atomic<std::int64_t> newest_ = 0;  // 0: there is no good snapshot
+  std::atomic<std::int64_t> newest_ = 0;          // 0: there is no good snapshot
+  std::atomic<std::uint64_t> erasure_moves_ = 0;  // that succeeded
+  std::atomic<bool> erasures_failing_ = false;
 
   mutable Mutex mutex_;
   std::uint64_t failures_ WAGGLE_GUARDED_BY(mutex_) = 0;

@@ -22,6 +22,7 @@ class SnapshotTaker {
   [[nodiscard]] Status save(const std::string& file, const std::string& previous,
                             const std::string& origin, const std::stop_token& stop) const;
   [[nodiscard]] Status verify(const std::string& file, const std::stop_token& stop) const;
+  [[nodiscard]] const std::string& data() const { return data_; }
 
  private:
   SnapshotTaker(const Config& config, std::string data, StoreKeyPtr key)

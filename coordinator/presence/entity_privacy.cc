@@ -106,6 +106,24 @@ void EntityTable::stamp_privacy(const std::string& space, const std::string& ent
                        privacy_stamp(*profile.settings, giver));
 }
 
+void EntityTable::remove_later_private() {
+  StoredNames later(tables_, AuxTable::kLaterPrivacy);
+  later.restore();
+  if (later.size() == 0) return;
+  for (auto& [name, space] : spaces_) {
+    std::set<std::string> removed;
+    for (const auto* entry : space.entries())
+      if (later.find(marker_of(name, {entry->first}, *entry->second.profile).value()) != nullptr)
+        removed.insert(entry->first);
+    for (const std::string& entity : removed) {
+      space.erase(*space.find(entity));
+      space.trails().erase(entity);
+      commit(name, {entity});
+    }
+  }
+  later.erase_if([](const StoredNames::Note& note) { return note.number != 0; });
+}
+
 // The process that gave the settings knows best: it may have missed the reply, or the store may
 // come from a backup.
 Status EntityTable::check_remembered(const presence::Owner& owner, const presence::SetCall& call,

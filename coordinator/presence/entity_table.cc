@@ -415,6 +415,7 @@ void EntityTable::load_durable() {
     if (const RecordPtr record = ledger_.find(key);
         record->live() && !key.value().starts_with(presence::kMarkerKeys) && !load(*record))
       step_.count("entities_unreadable");
+  remove_later_private();
   for (auto& [name, space] : spaces_)
     for (const auto& [entity, track] : space.trails().tracks())
       space.trails().mark_incomplete(entity, first_use_ - 1);

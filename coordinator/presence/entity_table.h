@@ -113,6 +113,9 @@ class EntityTable {
   // Records a private entity's settings. `giver` is zero if no agent process gave them.
   void stamp_privacy(const std::string& space, const std::string& entity,
                      const presence::Profile& profile, Incarnation giver);
+  // Removes the durable entities that became private, and so stopped being durable, after the
+  // snapshot from which the store was restored.
+  void remove_later_private();
   // Fails if another process has replaced the privacy settings that the agent remembers.
   [[nodiscard]] Status check_remembered(const presence::Owner& owner, const presence::SetCall& call,
                                         const presence::Update& update) const;

@@ -123,6 +123,7 @@ std::uint64_t Markers::stamp(const Key& marker) const {
 
 void Markers::set_stamp(const Key& marker, std::uint64_t value) {
   if (stamp(marker) == value) return;
+  ledger_.mark_dirty();  // the store dates the change by the swarm's row
   // A row is renewed together with its key.
   overflow_.put(
       marker.value(),

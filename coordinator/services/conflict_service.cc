@@ -257,6 +257,10 @@ void ConflictService::on_clear() {
   inbox_.close_all(step_.rows());
 }
 
+void ConflictService::on_purged(const Key& key) {
+  if (const ParkedConflict* parked = inbox_.of_key(key)) inbox_.close(parked->id, step_.rows());
+}
+
 void ConflictService::sweep() {
   if (!step_.may_delete()) return;
   std::vector<ConflictId> aged;

@@ -36,6 +36,8 @@ class ConflictService final : public SwarmService {
   void answer(const ConflictsQuery& query, const SwarmState::Shown& visible,
               QueryResult& result) const;
 
+  // Drops the key's conflict. Only a purge that is repeated after a restore can find one.
+  void on_purged(const Key& key);
   void sweep() override;
   void on_clear() override;
 

@@ -68,6 +68,25 @@ void Ledger::commit_migrated_records() {
   for (const auto& [key, row] : rows) tables_.erase(AuxTable::kMigratedRecords, key.value());
 }
 
+std::vector<Key> Ledger::repeat_purges() {
+  std::vector<Key> keys;
+  tables_.restore_bytes(AuxTable::kLaterPurges, [&](const std::string& key, const auto& value) {
+    if (value == "1") keys.emplace_back(key);
+    return value == "1";
+  });
+  for (const Key& key : keys) {
+    // A task had ended before its purge, but may be held in the snapshot.
+    if (const Key claim(std::string(kClaimKeys) + key.value());
+        is_task_key(key.value()) && find(claim))
+      commit({{claim, system_record(std::nullopt, {})}});
+    // The gate has admitted the first purge, and nothing may keep the value now.
+    commit({head().next(), {}, false, {{key, system_record(std::nullopt, {})}}, {}}, Permit(1),
+           Logged::kAsPurge);
+    tables_.erase(AuxTable::kLaterPurges, key.value());
+  }
+  return keys;
+}
+
 void Ledger::store_tables() {
   if (state_.row().deleted) tables_.erase_tables();
   tables_.store(step_.rows(), {step_.writable(), step_.may_delete()});

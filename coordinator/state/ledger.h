@@ -54,6 +54,9 @@ class Ledger {
   }
   // Call it before the services restore their state.
   void commit_migrated_records();
+  // Purges and returns the keys that were purged after the snapshot from which the store was
+  // restored. Call it before the services restore their state.
+  [[nodiscard]] std::vector<Key> repeat_purges();
   [[nodiscard]] SideTables& tables() { return tables_; }
   // Call it at the end of each group.
   void store_tables();

@@ -150,11 +150,13 @@ Status dump_rows(RocksdbDatabase& database, const rocksdb::Snapshot* at,
   return writer.finish();
 }
 
-Status dump_snapshot(SnapshotReader& reader, const RecordSealer& sealer, std::int64_t checkpoint,
-                     const RecordSink& sink) {
+Status dump_snapshot(SnapshotReader& reader, const std::vector<AuxRow>& added,
+                     const RecordSealer& sealer, std::int64_t checkpoint, const RecordSink& sink) {
   const DumpTarget target{sealer, checkpoint, sink};
   PartWriter writer({.seq = ImportSource::kSeq}, target);
-  const Status read = reader.read_all(std::bind_front(&PartWriter::add, &writer));
+  Status read = reader.read_all(std::bind_front(&PartWriter::add, &writer));
+  for (const AuxRow& row : added)
+    if (read) read = writer.add("meta", store_keys::aux(row), row.value);
   return read ? writer.finish() : read;
 }
 

@@ -1,5 +1,6 @@
 #include "memory/snapshot/rocksdb_snapshot.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "memory/rows/stored_rows.h"
 #include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/encrypted_snapshot.h"
+#include "memory/snapshot/erasures.h"
 #include "protocol/revision_bump.h"
 #include "protocol/swarm_epoch.h"
 
@@ -88,7 +90,12 @@ class RowImport {
     return batch_.GetDataSize() < kBatchBytes ? Status() : write();
   }
   // The rows that know of epochs, in a new one; then all of it is on disk.
-  [[nodiscard]] Result<Heads> finish(const RestoreRequest& request) {
+  [[nodiscard]] Result<Heads> finish(const RestoreRequest& request,
+                                     const std::vector<AuxRow>& erasures) {
+    // An entity must also stay private in a swarm that is newer than the snapshot.
+    for (const AuxRow& row : erasures)
+      if (std::ranges::count(swarms_, row.swarm, &SwarmRow::swarm) == 0)
+        swarms_.emplace_back().swarm = row.swarm;
     begin_epoch(store_, swarms_, request.epoch);
     if (request.bump_wall_millis) {
       bump_revisions(store_, swarms_, *request.bump_wall_millis);
@@ -101,6 +108,7 @@ class RowImport {
       rows.emplace_back(swarm);
       if (!swarm.deleted) heads.heads[swarm.swarm] = swarm.head;
     }
+    rows.insert(rows.end(), erasures.begin(), erasures.end());
     add_rows(database_, rows, batch_);
     if (Status written = write(); !written) return std::unexpected(written.error());
     if (Status synced = database_.flush(); !synced) return std::unexpected(synced.error());
@@ -125,7 +133,7 @@ class RowImport {
 };
 
 Result<Heads> import_rows(const std::string& path, const RestoreRequest& request,
-                          const SnapshotSource& source, const SnapshotSummary& expected) {
+                          const SnapshotSource& source, const CheckedSnapshot& checked) {
   const auto database = RocksdbDatabase::open(path, coordinator_database(), with_key(request.key),
                                               RocksdbDatabase::Recovery::kStrict);
   if (!database) return std::unexpected(database.error());
@@ -135,9 +143,9 @@ Result<Heads> import_rows(const std::string& path, const RestoreRequest& request
     return import.add(family, key, value);
   };
   if (const Status read = reader.read_all(visit); !read) return std::unexpected(read.error());
-  if (reader.summary().digest != expected.digest)
+  if (reader.summary().digest != checked.summary.digest)
     return failed(Code::kCorrupt, request.file + ": changed while it was read; restore again");
-  Result<Heads> heads = import.finish(request);
+  Result<Heads> heads = import.finish(request, checked.erasures);
   if (!heads) return heads;
   if (const Status migrated = migrate(**database); !migrated)
     return std::unexpected(migrated.error());
@@ -249,6 +257,9 @@ Result<CheckedSnapshot> restore_snapshot(const RestoreRequest& request) {
     return std::unexpected(opened.error());
   Result<CheckedSnapshot> checked = check_and_rewind(input);
   if (!checked) return checked;
+  if (Status found = find_later_erasures(request.file, {request.file_key, request.key}, *checked);
+      !found)
+    return std::unexpected(found.error());
 
   StoreDirectory directory;
   if (Status opened = directory.open_to_restore(request.directory); !opened)
@@ -257,7 +268,7 @@ Result<CheckedSnapshot> restore_snapshot(const RestoreRequest& request) {
   Status done = RocksdbDatabase::make(path, coordinator_database(), with_key(request.key));
   if (done) done = sync_directory(directory.path());
   if (!done) return std::unexpected(done.error());
-  const Result<Heads> heads = import_rows(path, request, input.source(), checked->summary);
+  const Result<Heads> heads = import_rows(path, request, input.source(), *checked);
   if (!heads) return std::unexpected(heads.error());
   done = read_back(path, request.key, checked->audit);
   if (done) done = HeadMarker::make(directory.file(StoreDirectory::kMarker), *heads);

@@ -52,6 +52,7 @@ struct RestoreRequest {
   // The wall clock for protocol/revision_bump.h. Without it, revisions continue from the snapshot.
   std::optional<std::int64_t> bump_wall_millis = {};
 };
+// Adds the later erasures from the snapshot's directory (erasures.h).
 // The summary and the audit are of the snapshot: with the epoch that it ended. Errors: those of
 // check_snapshot(), and then nothing was touched; those of StoreDirectory::open_to_restore();
 // kUnavailable (the disk is full).

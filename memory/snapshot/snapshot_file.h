@@ -89,6 +89,7 @@ class SnapshotInput {
 struct CheckedSnapshot {
   SnapshotSummary summary;
   RowAudit audit;
+  std::vector<AuxRow> erasures{};  // that a restore adds; see erasures.h
 
   // Without those that were deleted or have moved away.
   [[nodiscard]] std::size_t live_swarms() const;

@@ -97,6 +97,20 @@ class Backup(MoveCase):
             self.assertGreater(self.json("claim", "take", "lock", "--swarm", swarm)["token"], 10**9)
         self.assertEqual({self.shard_of("third"), self.shard_of("fourth")}, {2, 3})
 
+    def test_a_restore_repeats_the_later_purges(self) -> None:
+        node = self.start_with_swarms("--snapshot-dir", "backups")
+        node.wait_for_message("saved the snapshot")
+        self.save("backups/saved")
+        self.out("state", "rm", "key", "--swarm", "other", "--purge", "--wait")
+        self.stop(node)
+        for private in "old", "old/shard-0", "old/shard-0/db", "backups", "backups/saved":
+            self.assertEqual((self.directory / private).stat().st_mode & 0o077, 0, private)
+        self.use_new_database()
+        self.restore("backups/saved")
+        self.node("new")
+        self.assertEqual(self.get("key"), "secret-first")
+        self.expect(3, "state", "get", "key", "--swarm", "other")
+
     def test_a_moving_swarm_is_saved_exactly_once(self):
         old = self.start_with_swarms()
         with self.held_move("paused", 1) as move:

@@ -60,6 +60,7 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
       return {"\x01z" + word + word, "\xff\x7f" + word + "\x00"s};
     case AuxTable::kPresenceMarkers:
     case AuxTable::kBlockedEntities:
+    case AuxTable::kLaterPrivacy:
     case AuxTable::kEphemeralWriters:
       return {hash, wall_time() + "\x01"};
     case AuxTable::kTrailGaps:
@@ -68,6 +69,8 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
       return {"60000/g", wall_time() + "\x00\x01"s};
     case AuxTable::kMigratedRecords:
       return {"~mailbox/a", "\x01\x00"s};
+    case AuxTable::kLaterPurges:
+      return {"purged", "1"};
     case AuxTable::kSchedules:
       return {"nightly", std::string(8, '\0')};
     case AuxTable::kReports:
@@ -158,7 +161,8 @@ struct AgentRun : BoundsBench {
 };
 
 bool is_used_up_by_a_start(const SideTable& table) {
-  return table.id == AuxTable::kMigratedRecords;
+  return table.id == AuxTable::kMigratedRecords || table.id == AuxTable::kLaterPurges ||
+         table.id == AuxTable::kLaterPrivacy;
 }
 
 void for_each_table(const auto& check) {

@@ -12,11 +12,13 @@
 #include <string_view>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/packing.h"
 #include "capnp/records.h"
 #include "memory/rows/store_keys.h"
+#include "memory/snapshot/erasures.h"
 #include "memory/snapshot/snapshot_file.h"
 #include "memory/store_format.h"
 #include "tests/fuzz/input.h"
@@ -171,6 +173,8 @@ Seeds seeds() {
 }
 
 void try_input(const std::uint8_t* data, std::size_t size) {
+  const std::string_view log(reinterpret_cast<const char*>(data), size);
+  (void)later_erasures(std::string(log) + '\n' + to_base64(log), RowAudit(), {});
   Input input(data, size);
   switch (input.below(4)) {
     case 0:
