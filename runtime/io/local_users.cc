@@ -45,6 +45,11 @@ TcpEnd tcp_end(const sockaddr_storage& storage) {
   return end;
 }
 
+// An IPv4 address as an IPv6 socket sees it.
+TcpEnd mapped_to_ipv6(const TcpEnd& ipv4) {
+  return {AF_INET6, ipv4.port, {0, 0, htonl(0xffff), ipv4.address[0]}};
+}
+
 // The owner of the socket at `local` that is connected to `remote`; see sock_diag(7).
 std::optional<uid_t> owner_by_sock_diag(const TcpEnd& local, const TcpEnd& remote) {
   struct {
@@ -123,7 +128,9 @@ std::optional<uid_t> peer_user(int connection) {
     return user;
   // gVisor and qemu-user lack sock_diag, so it does not find this end either.
   if (owner_by_sock_diag(tcp_end(own), tcp_end(peer))) return std::nullopt;
-  return owner_by_proc(tcp_end(peer), tcp_end(own));
+  const std::optional<uid_t> user = owner_by_proc(tcp_end(peer), tcp_end(own));
+  if (user || own.ss_family != AF_INET) return user;
+  return owner_by_proc(mapped_to_ipv6(tcp_end(peer)), mapped_to_ipv6(tcp_end(own)));
 }
 
 Result<LocalUsers> LocalUsers::named(const std::vector<std::string>& names) {
