@@ -7,6 +7,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "protocol/conflict.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -309,7 +310,7 @@ BOOST_AUTO_TEST_CASE(the_default_file_checks_and_means_the_defaults) {
   BOOST_TEST(config->heartbeat_millis == defaults.heartbeat_millis);
   BOOST_TEST(config->round_timeout_millis == defaults.round_timeout_millis);
   BOOST_TEST(config->timeout_millis == defaults.timeout_millis);
-  BOOST_TEST(config->coordinator == defaults.coordinator);
+  BOOST_TEST(config->coordinator == coordinator_or_default(defaults.coordinator));
   BOOST_TEST(config->policy_count == 1U);
 }
 

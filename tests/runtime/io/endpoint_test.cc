@@ -88,6 +88,9 @@ BOOST_AUTO_TEST_CASE(a_swarm_has_a_broadcast_address_of_its_own) {
 BOOST_AUTO_TEST_CASE(a_coordinator_can_not_send_its_agents_elsewhere) {
   BOOST_TEST(broadcast_of("tcp://far.example:1", "tcp:9") == "tcp://far.example:9");
   BOOST_TEST(broadcast_of("tcp://far.example:1", "tcp:0") == "refused");
+  BOOST_TEST(broadcast_of("tcp://far.example:1", "secret@tcp:9") == "tcp://far.example:9");
+  BOOST_TEST(channel_password("secret@ipc://@name") == "secret");
+  BOOST_TEST(channel_password("ipc://@name").empty());
   BOOST_TEST(broadcast_of("tcp://far.example:1", "tcp:x") == "refused");
   BOOST_TEST(broadcast_of("tcp://far.example:1", "tcp://evil.example:9") == "refused");
   BOOST_TEST(broadcast_of("tcp://far.example:1", "ipc:///run/x") == "refused");
