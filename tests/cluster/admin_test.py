@@ -1,12 +1,16 @@
 """Joining a cluster, shards and their balance, monitoring, import and snapshots."""
 
 import json
+import os
 import signal
 import socketserver
+import subprocess
 import threading
+import unittest
 
 import program
 from database_case import DatabaseCase, fetch
+from local_users_test import PERSON, as_user
 from postgres import wait_until
 
 
@@ -95,6 +99,18 @@ class Administration(DatabaseCase):
         self.stop(owner)
         self.node("a", config=small)
         self.assertEqual(self.get("key"), "value")
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can act as other users")
+    def test_a_node_and_its_shard_refuse_another_user(self):
+        node = self.node("a")
+        self.put("key", "value")
+        [shard] = self.admin("status")["shards"]
+        for endpoint in (node.ready["endpoint"], shard["address"]):
+            done = subprocess.run(
+                ["setpriv", *as_user(PERSON), program.PROGRAM, "state", "get", "key",
+                 "--coordinator", endpoint, "--timeout", program.REQUEST_TIMEOUT],
+                env=program.environment(HOME=self.directory), capture_output=True, text=True)
+            self.assertIn("allowed_users", done.stderr)
 
     def test_reloaded_rules_hold_after_a_takeover(self):
         rules = self.directory / "rules.toml"
