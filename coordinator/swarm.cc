@@ -58,6 +58,7 @@ void Swarm::restore() {
   ledger.commit_migrated_records();
   const std::vector<Key> purged = ledger.repeat_purges();
   notify(&SwarmService::restore);
+  if (!purged.empty()) tasks.cancel_dependents_of(purged);
   for (const Key& key : purged) {
     conflicts.on_purged(key);
     values.on_purged(key);

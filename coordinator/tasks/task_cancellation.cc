@@ -79,24 +79,41 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   for (const std::string& other : dependents)
     if (auto denied = check_owner(session, entry.key, active_.at(other))) return *std::move(denied);
 
+  ledger_.commit(cancel_with(id, dependents, actor_of(session)), author);
+  Outcome outcome = ledger_.committed();
+  if (ended_.bytes() > ended_bytes_max()) evict_ended();
+  serve_waiters();  // its group may have room now, or an "always" task be ready
+  return outcome;
+}
+
+std::vector<Change> TaskService::cancel_with(const std::string& id,
+                                             const std::vector<std::string>& dependents,
+                                             const AgentId& by) {
   note_cancelled(active_.at(id));
   for (const std::string& other : dependents | std::views::reverse)
     note_cancelled(active_.at(other));
   std::vector<Change> changes;
   std::size_t bytes = 0;
   for (const std::string& other : dependents) {
-    cancel_one(other, actor_of(session), changes);
+    cancel_one(other, by, changes);
     bytes += attached_size(changes.back());
     if (bytes < kCancellationBytes && changes.size() < Ledger::kChangesPerChunk / 2) continue;
     ledger_.commit_for_session(std::exchange(changes, {}));
     bytes = 0;
   }
-  cancel_one(id, actor_of(session), changes);
-  ledger_.commit(std::move(changes), author);
-  Outcome outcome = ledger_.committed();
-  if (ended_.bytes() > ended_bytes_max()) evict_ended();
-  serve_waiters();  // its group may have room now, or an "always" task be ready
-  return outcome;
+  cancel_one(id, by, changes);
+  return changes;
+}
+
+void TaskService::cancel_dependents_of(const std::vector<Key>& purged) {
+  const std::set<Key> keys(purged.begin(), purged.end());
+  const auto is_purged = [&](const std::string& id) { return keys.contains(task_key(id)); };
+  std::vector<std::string> orphans;
+  for (const auto& [id, task] : active_)
+    if (!task.always && std::ranges::any_of(task.after, is_purged)) orphans.push_back(id);
+  for (const std::string& id : orphans)
+    if (active_.contains(id))
+      ledger_.commit(cancel_with(id, dependents_of(id), AgentId(kCoordinatorName)));
 }
 
 Outcome TaskService::purge(const Session& session, const Entry& entry, const std::string& id,

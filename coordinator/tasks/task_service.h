@@ -58,6 +58,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   // SwarmService. Claims must be restored first.
   void restore() override;
+  // For purges that are repeated after a restore. Their dependents had ended before the first ones,
+  // and must not run again without them.
+  void cancel_dependents_of(const std::vector<Key>& purged);
   Instant next_wake() const override;
   void tick() override;
   void sweep() override;
@@ -105,6 +108,10 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome commit_change(const Task& task, Instant not_before, const Author& author);
   [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, const std::string& id,
                                const Author& author);
+  // Returns the last of the changes, and commits the others. `dependents` is dependents_of(id).
+  [[nodiscard]] std::vector<Change> cancel_with(const std::string& id,
+                                                const std::vector<std::string>& dependents,
+                                                const AgentId& by);
   // Deletes an ended task with its history, which may have outlasted the task itself.
   [[nodiscard]] Outcome purge(const Session& session, const Entry& entry, const std::string& id,
                               const Author& author);
