@@ -29,6 +29,7 @@
 #include "cli/process/signals.h"
 #include "cli/snapshots/snapshot_schedule.h"
 #include "gateway/http/auth/valid_tokens.h"
+#include "memory/snapshot/erasures.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "runtime/coordinator_runtime.h"
@@ -195,6 +196,11 @@ int serve(const CommandLine& line, const Config& config) {
     if (others) counters.merge(others());
     return counters;
   };
+  if (!snapshots && !options.data.empty() && has_queued_erasures(options.data))
+    log_warning(fmt::format(
+        "purges are queued for a snapshot directory; set --snapshot-dir again, or delete "
+        "'{}/erasures' if its snapshots will not be restored",
+        options.data));
   if (line.coordinator && *line.coordinator != options.listen)
     log_warning(
         fmt::format("serve ignores --coordinator and listens on {}; use --listen", options.listen));

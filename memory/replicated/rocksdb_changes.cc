@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 
 #include "base/parse_number.h"
+#include "capnp/records.h"
 #include "memory/replicated/snapshot_dump.h"
 #include "memory/rows/store_keys.h"
 
@@ -154,7 +156,16 @@ Status dump_snapshot(SnapshotReader& reader, const std::vector<AuxRow>& added,
                      const RecordSealer& sealer, std::int64_t checkpoint, const RecordSink& sink) {
   const DumpTarget target{sealer, checkpoint, sink};
   PartWriter writer({.seq = ImportSource::kSeq}, target);
-  Status read = reader.read_all(std::bind_front(&PartWriter::add, &writer));
+  // An entity must also stay private in a swarm that is newer than the snapshot.
+  std::map<std::string, SwarmRow, std::less<>> missing;
+  for (const AuxRow& row : added) missing[store_keys::swarm(row.swarm)].swarm = row.swarm;
+  Status read = reader.read_all([&](const auto& family, auto key, auto value) {
+    if (const auto found = missing.find(key); family == "meta" && found != missing.end())
+      missing.erase(found);
+    return writer.add(family, key, value);
+  });
+  for (const auto& [key, row] : missing)
+    if (read) read = writer.add("meta", key, encode_stored(row));
   for (const AuxRow& row : added)
     if (read) read = writer.add("meta", store_keys::aux(row), row.value);
   return read ? writer.finish() : read;

@@ -236,13 +236,17 @@ Status find_later_erasures(const std::string& file, const std::vector<StoreKeyPt
   std::set<std::filesystem::path> logs;  // oldest first
   for (std::filesystem::directory_iterator entry(directory, error), end; !error && entry != end;
        entry.increment(error))
-    if (entry->path().filename().string().starts_with(kErasureLogPrefix) &&
-        owner_of(*entry) == owner_of(file))
-      logs.insert(*entry);
+    if (entry->path().filename().string().starts_with(kErasureLogPrefix)) logs.insert(*entry);
   if (error)
     return failed(Code::kRejected,
                   system_text(directory, "cannot be searched for later purges", error.value()));
+  // In a shared directory, a stranger's log must not delete keys.
+  const std::set<uid_t> trusted = {0, geteuid(), owner_of(file), owner_of(directory)};
   for (const std::filesystem::path& log : logs) {
+    if (!trusted.contains(owner_of(log)))
+      return failed(Code::kDenied, log.string() +
+                                       ": belongs to another user; give it the snapshot's owner to "
+                                       "repeat its purges, or move the snapshot elsewhere");
     const Result<std::string> text = read_erasures(log);
     if (!text) return to_status(text);
     const Result<std::vector<AuxRow>> rows = later_erasures(*text, snapshot.audit, keys);

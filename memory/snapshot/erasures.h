@@ -36,7 +36,7 @@ inline constexpr std::string_view kErasureLogPrefix = "erasures-";
 [[nodiscard]] Result<std::vector<AuxRow>> later_erasures(std::string_view log,
                                                          const RowAudit& snapshot,
                                                          std::vector<StoreKeyPtr> keys);
-// Sets `snapshot.erasures` from the logs beside `file` that have the same owner.
+// Sets `snapshot.erasures` from the logs beside `file`. Fails if one belongs to a stranger.
 [[nodiscard]] Status find_later_erasures(const std::string& file,
                                          const std::vector<StoreKeyPtr>& keys,
                                          CheckedSnapshot& snapshot);

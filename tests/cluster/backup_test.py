@@ -102,6 +102,8 @@ class Backup(MoveCase):
         node.wait_for_message("saved the snapshot")
         self.save("backups/saved")
         self.out("state", "rm", "key", "--swarm", "other", "--purge", "--wait")
+        update = ("presence", "set", "cy", "--space", "town", "--at", "12,34", "--swarm", "newer")
+        self.out(*update, "--privacy", '{"precision":100}')
         self.stop(node)
         for private in "old", "old/shard-0", "old/shard-0/db", "backups", "backups/saved":
             self.assertEqual((self.directory / private).stat().st_mode & 0o077, 0, private)
@@ -110,6 +112,7 @@ class Backup(MoveCase):
         self.node("new")
         self.assertEqual(self.get("key"), "secret-first")
         self.expect(3, "state", "get", "key", "--swarm", "other")
+        self.assertIn("was private", self.expect(1, *update).stderr)
 
     def test_a_moving_swarm_is_saved_exactly_once(self):
         old = self.start_with_swarms()

@@ -1,7 +1,9 @@
 """A restore from the snapshot directory keeps the purges and privacy settings that came later."""
 
 import base64
+import os
 import shutil
+import unittest
 from pathlib import Path
 
 import program
@@ -55,13 +57,16 @@ class LaterErasures(program.Case):
     def test_a_purge_removes_a_task_that_was_still_running(self) -> None:
         self.server = self.serve("--data", "first")
         self.out("task", "add", "job", "--id", "job")
+        self.out("task", "add", "next", "--id", "next", "--after", "job")
         token = self.out("task", "claim").split()[1]
         snapshot = self.serve_saving("first")
         self.out("task", "done", "job", "--token", token)
+        self.out("task", "cancel", "next")
         self.out("state", "rm", "~task/job", "--purge")
         self.serve_restored(snapshot, "second")
         self.expect(3, "task", "show", "job")
         self.assertNotIn("job", self.out("claim", "ls"))
+        self.assertIn("cancelled", self.out("task", "show", "next"))
 
     def test_only_later_purges_of_the_store_and_its_successors_count(self) -> None:
         self.server = self.serve("--data", "first")
@@ -109,6 +114,19 @@ class LaterErasures(program.Case):
         self.server = self.serve("--data", "first", "--snapshot-dir", "backups")
         self.serve_restored(snapshot, "second")
         self.assertEqual(self.keys(), ["b"])
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can give a file away")
+    def test_a_log_counts_whoever_owns_the_snapshot_but_a_stranger_s_is_refused(self) -> None:
+        self.server = self.serve("--data", "first")
+        self.put("a", "b")
+        snapshot = self.serve_saving("first")
+        self.out("state", "rm", "a", "--purge", "--wait")
+        os.chown(snapshot, 60_001, -1)
+        self.serve_restored(snapshot, "second")
+        self.assertEqual(self.keys(), ["b"])
+        os.chown(next(snapshot.parent.glob("erasures-*")), 60_002, -1)
+        refused = self.expect(7, "snapshot", "restore", snapshot, "--store", "third")
+        self.assertIn("belongs to another user", refused.stderr)
 
     def test_a_log_is_kept_while_a_snapshot_may_be_older(self) -> None:
         self.server = self.serve("--data", "first")
