@@ -17,8 +17,12 @@ constexpr std::int64_t kMaxRedirectBytes = 65'536;
 
 }  // namespace
 
-NodeProbes::NodeProbes(const ZmqContext& context, LinkKeysPtr keys, bool explain)
-    : context_(context), keys_(std::move(keys)), explain_(explain) {}
+NodeProbes::NodeProbes(const ZmqContext& context, LinkKeysPtr keys, bool explain,
+                       bool checks_default_address)
+    : context_(context),
+      keys_(std::move(keys)),
+      explain_(explain),
+      checks_default_address_(checks_default_address) {}
 
 void NodeProbes::send(const Endpoint& node, const Hello& probe, Instant now) {
   Connection* connection = find_or_connect(node, now);
@@ -37,7 +41,8 @@ NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node, Instan
   Connection connection{node, {}, std::move(*socket), now + kProbeIdleTimeout};
   connection.socket.set(zmq::sockopt::linger, 0);
   if (keys_ != nullptr) connection.socket.dial_curve(*keys_);
-  if (explain_) connection.handshake = {context_, connection.socket, keys_ != nullptr};
+  if (explain_ || checks_default_address_)
+    connection.handshake = {context_, connection.socket, keys_ != nullptr};
   if (!connection.socket.connect(node)) return nullptr;
   if (watch_ != nullptr) watch_->watch(connection.socket.fd());
   return &connections_.emplace_back(std::move(connection));
@@ -46,11 +51,16 @@ NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node, Instan
 std::optional<NodeProbes::Reply> NodeProbes::receive(Instant now) {
   close_expired(now);
   for (Connection& connection : connections_) {
-    if (const auto failure = connection.handshake.take(); failure && failure->code == Code::kDenied)
-      return Reply{connection.node, std::unexpected(*failure)};
     Frame frame;
     bool more = false;
-    if (!connection.socket.receive(frame, more)) continue;
+    const bool received = connection.socket.receive(frame, more);
+    if (const auto failure = connection.handshake.take();
+        explain_ && failure && failure->code == Code::kDenied)
+      return Reply{connection.node, std::unexpected(*failure)};
+    // Whoever has taken the default port since must not redirect the client.
+    if (!received || (checks_default_address_ && connection.node.text() == kDefaultCoordinator &&
+                      !connection.handshake.check_default_coordinator()))
+      continue;
     const Result<Message> message = decode(frame.bytes());
     const auto* refusal = message ? get_if<Refused>(&*message) : nullptr;
     if (refusal == nullptr) continue;

@@ -19,8 +19,10 @@ class NodeProbes final : public PollSource {
     Result<Refused> refusal;  // an error if the handshake was denied
   };
 
-  // With `explain`, denied handshakes are reported.
-  NodeProbes(const ZmqContext& context, LinkKeysPtr keys, bool explain);
+  // With `explain`, denied handshakes are reported. `checks_default_address`: see
+  // check_default_coordinator().
+  NodeProbes(const ZmqContext& context, LinkKeysPtr keys, bool explain,
+             bool checks_default_address);
   ~NodeProbes() override { close_all(); }
   NodeProbes(const NodeProbes&) = delete;
   NodeProbes& operator=(const NodeProbes&) = delete;
@@ -50,6 +52,7 @@ class NodeProbes final : public PollSource {
   const ZmqContext& context_;
   LinkKeysPtr keys_;
   bool explain_;
+  bool checks_default_address_;
   std::list<Connection> connections_;
   FdWatch* watch_ = nullptr;
 };

@@ -115,7 +115,7 @@ std::uint64_t ConnectionGuard::number_handshake(std::vector<Monitor>& monitors) 
   take_changes(monitors);
   const auto main = std::ranges::find(monitors, explaining_, &Monitor::socket);
   lock.unlock();
-  if (main != monitors.end()) take_events(*main);
+  for (bool more = main != monitors.end(); more;) more = take_events(*main);
   lock.lock();
   return next_number_++;
 }
@@ -136,10 +136,10 @@ void ConnectionGuard::take_changes(std::vector<Monitor>& monitors) {
   sockets_ = monitors.size();
 }
 
-void ConnectionGuard::take_events(Monitor& monitor) {
+bool ConnectionGuard::take_events(Monitor& monitor) {
   for (int i = 0; i < kEventsAtOnce; ++i) {
     const auto told = monitor.events.next_event();
-    if (!told) return;
+    if (!told) return false;
     const std::lock_guard lock(mutex_);
     if (told->event == ZMQ_EVENT_ACCEPTED) {
       accepted(monitor.socket, told->value);
@@ -151,6 +151,7 @@ void ConnectionGuard::take_events(Monitor& monitor) {
       ended(monitor.socket, told->event == ZMQ_EVENT_CLOSED ? -1 : told->value);
     }
   }
+  return true;
 }
 
 void ConnectionGuard::accepted(int socket, int connection) {

@@ -117,7 +117,8 @@ class ConnectionGuard {
 
   void run();
   void take_changes(std::vector<Monitor>& monitors);
-  void take_events(Monitor& monitor);
+  // Returns true if more may be waiting.
+  bool take_events(Monitor& monitor);
   [[nodiscard]] std::uint64_t number_handshake(std::vector<Monitor>& monitors);
   void accepted(int socket, int connection);
   void ended(int socket, int connection);

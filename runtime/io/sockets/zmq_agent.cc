@@ -101,7 +101,8 @@ ZmqAgentTransport::ZmqAgentTransport(const ZmqContext& context, const Options& o
     : context_(context),
       options_(options),
       locator_(seeds_of(options)),
-      probes_(context, options.keys, options.explain),
+      probes_(context, options.keys, options.explain,
+              options.default_address && options.keys == nullptr),
       flow_id_(random_seed()) {}
 
 ZmqAgentTransport::~ZmqAgentTransport() {
