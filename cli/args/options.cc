@@ -408,7 +408,7 @@ class Parser {
     authorized_keys(app);
     app.footer(
         "An agent with a key signs the registers it writes, so this check does not need to\n"
-        "trust the coordinator. Exits with 1 if verification fails.");
+        "trust the coordinator. Exits with 1 if verification fails or nothing is signed.");
   }
 
   void agent() {

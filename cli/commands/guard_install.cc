@@ -11,6 +11,7 @@
 #include "cli/guard/settings.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -80,7 +81,7 @@ int install_guard(const CommandLine& line, const Config& config) {
   say(installing
           ? fmt::format("the guard checks the commits of all worktrees against swarm '{}' at {}; "
                         "this worktree is {}",
-                        config.swarm, config.coordinator, name)
+                        config.swarm, coordinator_or_default(config.coordinator), name)
           : "the guard no longer checks commits in any worktree");
   if (installing && current.relative_hooks)
     say("each worktree has its own hooks, because core.hooksPath is relative; commit any changed "

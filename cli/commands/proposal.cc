@@ -90,6 +90,7 @@ Result<Outcome> vote_as_member(const CommandLine& line, const Config& config, co
                                  .start_from_head = true,
                                  .key = config.key,
                                  .coordinator_key = config.coordinator_key,
+                                 .group_keys = config.group_keys,
                                  .drain_timeout = {}},
                                 {.on_warning = [](const std::string&) {}});  // the result says it
   const auto failure = [](const Failure& error) {

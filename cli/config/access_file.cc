@@ -10,8 +10,8 @@
 #include "base/limits.h"
 #include "cli/config/config.h"
 #include "cli/config/config_digest.h"
-#include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
+#include "ops/config/config_value.h"
 #include "ops/nearest.h"
 #include "runtime/io/keys/key_file.h"
 

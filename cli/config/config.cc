@@ -13,11 +13,11 @@
 #include "base/token_bucket.h"
 #include "cli/config/config_digest.h"
 #include "cli/config/config_policy.h"
-#include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
 #include "cli/config/setters.h"
 #include "coordinator/schedules/schedule_document.h"
 #include "features/presence/limits.h"
+#include "ops/config/setting.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"
@@ -46,62 +46,16 @@ Status set_ports(Config& config, const RawValue& raw) {
   return {};
 }
 
-Status set_group_keys(Config& config, const RawValue& raw) {
-  std::vector<std::string> files;
-  if (const auto* list = std::get_if<std::vector<std::string>>(&raw.value)) {
-    files = *list;
-  } else if (const auto* text = std::get_if<std::string>(&raw.value); text && !raw.typed) {
-    for (std::size_t at = 0; at <= text->size();) {
-      const std::size_t end = std::min(text->find(':', at), text->size());
-      files.push_back(text->substr(at, end - at));
-      at = end + 1;
-    }
-  } else if (!std::holds_alternative<std::vector<std::int64_t>>(raw.value) ||
-             !std::get<std::vector<std::int64_t>>(raw.value).empty()) {
-    return expected_but("files such as [\"~/.config/waggle/team.group\"]", raw);
-  }
-  config.group_keys.clear();
-  for (const std::string& file : files) {
-    if (file.empty()) return expected_but("non-empty file names", raw);
-    config.group_keys.push_back(expand_home(file));
-  }
-  return {};
-}
-
 // ---- the table ---------------------------------------------------------------------------------
 
-struct Setting {
-  const char* section;
-  const char* name;
-  const char* environment;
-  const char* shown;  // its default, as it is written in a file; null: none
-  const char* doc;
-  Status (*set)(Config&, const RawValue&);
-};
+using Setting = ConfigSetting<Config>;
 
-// Of settings that name a file; "": none.
-Status set_file(std::string& out, const RawValue& raw, const char* example) {
-  const auto text = as_text(raw, fmt::format("a file such as \"{}\"", example));
-  if (!text) return std::unexpected(text.error());
-  out = expand_home(*text);
-  return {};
-}
-
-// For a text that `check` must accept.
-Status set_text(std::string& out, const RawValue& raw, std::string_view wanted, auto check) {
-  const auto text = as_text(raw, wanted);
-  if (text)
-    if (const auto valid = check(*text); !valid) return std::unexpected(valid.error());
-  return store(text, out);
-}
-
-constexpr std::string_view kEndpointExample = "an endpoint such as \"tcp://127.0.0.1:4600\"";
 constexpr std::int64_t kRateMax = 1'000'000'000;
 constexpr std::uint64_t kPeerQueueMin = std::uint64_t{5} << 20;  // a frame, and one behind it
 constexpr std::uint64_t kPeerQueueMax = std::uint64_t{256} << 20;
 static_assert(kPeerQueueMin > limits::kFrameBytes);
 
-const Setting kSettings[] = {
+const Setting kServerSettings[] = {
     {"coordinator", "listen", "WAGGLE_LISTEN", "\"tcp://127.0.0.1:4600\"",
      "Endpoint for `waggle serve`: tcp://ADDRESS:PORT or ipc:///PATH. Port 0 picks a free port.\n"
      "An address that other machines can reach requires `key` or `waggle serve\n"
@@ -429,39 +383,14 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store_choice(raw, config.log.json, {"text", "json"}, {false, true});
      }},
-
-    {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
-     "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.\n"
-     "Unless it is set, commands refuse a coordinator that another person runs.",
-     [](Config& config, const RawValue& raw) {
-       return set_text(config.coordinator, raw, kEndpointExample, check_coordinator_address);
-     }},
-    {"client", "swarm", "WAGGLE_SWARM", "\"default\"", "Swarm that commands operate on.",
-     [](Config& config, const RawValue& raw) {
-       return set_text(config.swarm, raw, "a name such as \"default\"", check_swarm_id);
-     }},
-    {"client", "timeout", "WAGGLE_TIMEOUT", "\"5s\"",
-     "Request timeout, including the time to connect. Unless it is set, it starts again whenever "
-     "a transfer makes progress. `waggle sync` has its own default.",
-     [](Config& config, const RawValue& raw) {
-       config.timeout_given = true;
-       return store(as_duration(raw, 1, 24 * kConfigHour), config.timeout_millis);
-     }},
-    {"client", "key", "WAGGLE_KEY", "\"\"",
-     "Secret key file of this agent or client. Required if the coordinator has a key.",
-     [](Config& config, const RawValue& raw) {
-       return set_file(config.key, raw, "~/.config/waggle/planner.key");
-     }},
-    {"client", "coordinator_key", "WAGGLE_COORDINATOR_KEY", "\"\"",
-     "The coordinator's public key file, used to verify its identity.",
-     [](Config& config, const RawValue& raw) {
-       return set_file(config.coordinator_key, raw, "~/.config/waggle/coordinator.key.pub");
-     }},
-    {"client", "group_keys", "WAGGLE_GROUP_KEYS", "[]",
-     "Group key files, from `waggle keys group`, for end-to-end encryption of values. The first\n"
-     "matching key encrypts, and all decrypt. In the environment, separate files with ':'.",
-     set_group_keys},
 };
+
+const std::vector<Setting> kSettings = [] {
+  std::vector<Setting> all(std::begin(kServerSettings), std::end(kServerSettings));
+  for (const ConfigSetting<ClientSettings>& one : client_setting_table())
+    all.push_back({one.section, one.name, one.environment, one.shown, one.doc, one.set});
+  return all;
+}();
 
 std::vector<std::string> section_names() {
   std::vector<std::string> names;
@@ -592,13 +521,11 @@ Status apply_document(const ConfigDocument& document, const std::string& path, C
       continue;
     }
     for (const ConfigItem& item : section.items) {
-      const auto* setting = std::find_if(
+      const auto setting = std::find_if(
           std::begin(kSettings), std::end(kSettings),
           [&](const Setting& one) { return section.name == one.section && item.name == one.name; });
       if (setting == std::end(kSettings)) return unknown_key(path, section, item);
-      if (const Status set = setting->set(config, item.value); !set)
-        return at(path, item.line,
-                  fmt::format("{}.{}: {}", section.name, item.name, set.error().text));
+      if (Status set = apply_item(*setting, item, path, config); !set) return set;
     }
   }
   return {};
@@ -613,6 +540,7 @@ std::vector<std::pair<std::string, std::string>> environment_of(const Config& co
   std::vector<std::pair<std::string, std::string>> out = {
       {"WAGGLE_SWARM", config.swarm},
       {"WAGGLE_COORDINATOR", coordinator_or_default(config.coordinator)}};
+  if (config.coordinator.empty()) out.emplace_back("WAGGLE_DEFAULT_ADDRESS", "1");
   if (!config.key.empty()) out.emplace_back("WAGGLE_KEY", config.key);
   if (!config.coordinator_key.empty())
     out.emplace_back("WAGGLE_COORDINATOR_KEY", config.coordinator_key);
@@ -622,15 +550,7 @@ std::vector<std::pair<std::string, std::string>> environment_of(const Config& co
 }
 
 Status apply_environment(Config& config) {
-  for (const Setting& setting : kSettings) {
-    const char* text = std::getenv(setting.environment);
-    if (text == nullptr || *text == '\0') continue;
-    const RawValue raw{std::string(text), fmt::format("'{}'", text), false};
-    if (const Status set = setting.set(config, raw); !set)
-      return failed(Code::kRejected, fmt::format("the environment variable {}: {}",
-                                                 setting.environment, set.error().text));
-  }
-  return {};
+  return apply_variables(kSettings, config);
 }
 
 Status apply_setting(std::string_view name, const std::string& text, Config& config) {
@@ -646,26 +566,20 @@ Result<Config> load_config(const std::optional<std::string>& path, std::string* 
                            const NamedSettings& repository) {
   Config config;
   const auto apply_repository = [&]() -> Status {
+    const bool was_named = config.coordinator == kDefaultCoordinator;
     for (const auto& [name, value] : repository)
       if (const Status set = apply_setting(name, value, config); !set)
         return failed(Code::kRejected,
                       "section [waggle] of git's configuration: " + set.error().text);
     // `guard install` stores the address even if the user gave none.
-    if (repository.contains("client.coordinator") && !repository.contains("client.key") &&
+    if (!was_named && !repository.contains("client.key") &&
         config.coordinator == kDefaultCoordinator)
       config.coordinator.clear();
     return {};
   };
   if (const Status applied = path ? apply_repository() : Status(); !applied)
     return std::unexpected(applied.error());
-  std::string file;
-  if (path) {
-    file = *path;
-  } else if (const char* named = std::getenv("WAGGLE_CONFIG"); named != nullptr && *named != '\0') {
-    file = named;
-  } else if (file = default_config_path(); !file.empty() && access(file.c_str(), F_OK) != 0) {
-    file.clear();
-  }
+  const std::string file = path ? *path : user_config_path();
   if (!file.empty()) {
     const auto document = read_config_file(file);
     if (!document) return std::unexpected(document.error());

@@ -1,8 +1,8 @@
 #pragma once
 
 // What `waggle` is set to: flags > WAGGLE_* environment > file > defaults. Every setting stands
-// once in a table (config.cc) that reads files and environment and also writes `waggle config
-// default`, so none can be missing from one of them.
+// once in a table (config.cc, and ops/config/client_settings.cc) that reads files and environment
+// and also writes `waggle config default`, so none can be missing from one of them.
 //
 // A file is TOML. An unknown key or a wrong type is an error that names file, line and what was
 // expected; nothing is skipped on the quiet.
@@ -13,10 +13,8 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 #include <vector>
 
-#include "base/json/json_document.h"
 #include "base/limits.h"
 #include "base/status.h"
 #include "cli/process/log.h"
@@ -25,12 +23,14 @@
 #include "features/tasks/limits.h"
 #include "gateway/http/settings.h"
 #include "memory/log/history_limits.h"
+#include "ops/config/client_settings.h"
+#include "ops/config/config_file.h"
 #include "protocol/schedule.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {
 
-struct Config {
+struct Config : ClientSettings {
   // [coordinator]
   std::string listen = "tcp://127.0.0.1:4600";
   std::string data;                      // empty: default_data_directory()
@@ -77,48 +77,9 @@ struct Config {
   std::size_t policy_count = 0;
   // [[schedule]]
   std::vector<Schedule> schedules;
-  // [client]
-  std::string coordinator;  // see coordinator_or_default()
-  std::string swarm = "default";
-  std::int64_t timeout_millis = 5'000;
-  bool timeout_given = false;
-  std::string key;                      // file of the secret key; empty: without keys
-  std::string coordinator_key;          // file of the coordinator's public key
-  std::vector<std::string> group_keys;  // files; the first that is for a key seals
 
   [[nodiscard]] std::string authorized_keys_file() const;
 };
-
-// ---- a file as it was read ---------------------------------------------------------------------
-
-// A value before its setting has judged it.
-struct RawValue {
-  std::variant<std::string, std::int64_t, double, bool, std::vector<std::int64_t>,
-               std::vector<std::string>, std::monostate>
-      value;          // monostate: anything else, a table for one
-  std::string found;  // what it is, for a message: "integer 5", "a table"
-  bool typed = true;  // false: from the environment, where everything is text
-  Json table = {};    // null unless it is a table
-};
-struct ConfigItem {
-  std::string name;
-  std::uint32_t line = 0;
-  RawValue value;
-};
-struct ConfigSection {
-  std::string name;  // empty: the keys before the first section
-  std::uint32_t line = 0;
-  bool repeated = false;  // [[name]]
-  std::vector<ConfigItem> items;
-};
-using ConfigDocument = std::vector<ConfigSection>;
-
-// config_file.cc, the only file that knows toml++. Errors: kNotFound, kRejected with file and line.
-[[nodiscard]] Result<ConfigDocument> read_config_file(const std::string& path);
-// The same of a file's text; `path` is for messages. Errors: kRejected with file and line.
-[[nodiscard]] Result<ConfigDocument> parse_config(std::string_view text, const std::string& path);
-
-// ---- putting it together -----------------------------------------------------------------------
 
 // Sets what the file names. Errors: kRejected, "FILE:LINE: ...".
 [[nodiscard]] Status apply_document(const ConfigDocument& document, const std::string& path,
@@ -141,16 +102,7 @@ using NamedSettings = std::map<std::string, std::string>;
 // A commented file with every setting at its default, which checks.
 [[nodiscard]] std::string default_config_text();
 
-// $XDG_CONFIG_HOME/waggle/waggle.toml; empty when neither it nor HOME is set.
-[[nodiscard]] std::string default_config_path();
-// $XDG_DATA_HOME/waggle/coordinator; empty when neither it nor HOME is set.
-[[nodiscard]] std::string default_data_directory();
-// Makes the directories above the default data directory, only for this user to read. Above any
-// other `directory` a missing parent may be a disk that isn't mounted: nothing is made.
-[[nodiscard]] Status make_default_parents(const std::string& directory);
 // What a command that this one starts needs in order to reach the same coordinator.
 [[nodiscard]] std::vector<std::pair<std::string, std::string>> environment_of(const Config& config);
-// A leading "~/" as the home directory.
-[[nodiscard]] std::string expand_home(const std::string& path);
 
 }  // namespace waggle::cli

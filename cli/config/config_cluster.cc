@@ -1,9 +1,9 @@
 
 #include <algorithm>
 
-#include "cli/config/config_value.h"
 #include "cli/config/setters.h"
 #include "cluster/postgres/dialer.h"
+#include "ops/config/config_value.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {

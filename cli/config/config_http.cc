@@ -2,10 +2,10 @@
 #include <optional>
 #include <sstream>
 
-#include "cli/config/config_value.h"
 #include "cli/config/setters.h"
 #include "gateway/http/auth/origin.h"
 #include "gateway/http/transport/url.h"
+#include "ops/config/config_value.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {

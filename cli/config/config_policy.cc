@@ -5,13 +5,13 @@
 
 #include "base/limits.h"
 #include "base/parse_number.h"
-#include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
 #include "consensus/limits.h"
 #include "coordinator/schedules/cron.h"
 #include "features/time_zones/time_zone.h"
 #include "ops/builders.h"
+#include "ops/config/config_value.h"
 #include "ops/durations.h"
 #include "protocol/shape.h"
 

@@ -93,6 +93,7 @@ struct AgentConfig {
   // Files of `waggle keys group`. Values of the keys that they are for are encrypted before they
   // leave this object and decrypted on their way back, so neither the coordinator nor `data` has
   // them plain; only put, patch and erase work on them. The first that is for a key encrypts.
+  // If it is empty, WAGGLE_GROUP_KEYS or the user's configuration file names them.
   std::vector<std::string> group_keys = {};
   std::shared_ptr<SwarmHost> host = {};  // empty: one of its own
   // With subscriptions, or with `partial`, the agent holds only the subscribed keys.

@@ -1,12 +1,14 @@
 #include "ops/config/client_settings.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include <fmt/format.h>
 
 #include "base/text.h"
 #include "ops/config/setting.h"
 #include "runtime/io/addresses/beacon.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -41,7 +43,13 @@ std::vector<ConfigSetting<ClientSettings>> client_setting_table() {
        "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.\n"
        "Unless it is set, commands and Python refuse a coordinator that another person runs.",
        [](ClientSettings& config, const RawValue& raw) {
-         return set_text(config.coordinator, raw, kEndpointExample, check_coordinator_address);
+         Status set =
+             set_text(config.coordinator, raw, kEndpointExample, check_coordinator_address);
+         // A command passes its address on to its children, also if its user has named none.
+         if (config.coordinator == kDefaultCoordinator &&
+             std::getenv("WAGGLE_DEFAULT_ADDRESS") != nullptr)
+           config.coordinator.clear();
+         return set;
        }},
       {"client", "swarm", "WAGGLE_SWARM", "\"default\"", "Swarm that commands operate on.",
        [](ClientSettings& config, const RawValue& raw) {

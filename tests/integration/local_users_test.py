@@ -169,6 +169,16 @@ class DefaultAddress(TwoUsers):
                             env=program.environment(HOME=self.directory))
         script.wait_for_message(f"another user ({PERSON})")
 
+    def test_a_command_s_child_checks_it_too(self) -> None:
+        service = self.serve_as(SERVICE)
+        shown = self.out("claim", "run", "plan", "--", "env")
+        inherited = dict(line.split("=", 1) for line in shown.splitlines()
+                         if line.startswith(("WAGGLE_COORDINATOR=", "WAGGLE_DEFAULT_")))
+        self.assertEqual(inherited["WAGGLE_COORDINATOR"], DEFAULT_ADDRESS)
+        service.end()
+        self.serve_as(PERSON)
+        self.expect(7, "state", "put", "plan", "north", env=program.environment(**inherited))
+
     def test_an_agent_checks_again_when_the_port_changes_hands(self) -> None:
         service = self.serve_as(SERVICE)
         agent = self.start("agent", "run", "--id", "ada")
