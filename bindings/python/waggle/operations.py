@@ -91,6 +91,29 @@ class Operations(ABC, Generic[R]):
         return self._call("delete_prefix", locals())
 
     @returns(replies.WriteReply)
+    def setfield(
+        self, key: str, field: str | Sequence[str], value: Any = OMITTED, *,
+        type: Literal["text", "json", "bytes"] | None = None, token: int | None = None,
+        base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
+    ) -> R:
+        """Write a field of a map."""
+        return self._call("setfield", locals(), "ttl")
+
+    @returns(replies.WriteReply)
+    def rmfield(
+        self, key: str, field: str | Sequence[str], *, type: str | None = None,
+        token: int | None = None, base: int | None = None, if_version: int | None = None,
+        if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> R:
+        """Remove a field of a map."""
+        return self._call("rmfield", locals(), "ttl")
+
+    @returns(replies.WriteReply)
     def incr(
         self, key: str, amount: float | Decimal | None = None, *,
         type: Literal[
@@ -238,29 +261,6 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Turn a flag off."""
         return self._call("off", locals(), "ttl")
-
-    @returns(replies.WriteReply)
-    def setfield(
-        self, key: str, field: str | Sequence[str], value: Any = OMITTED, *,
-        type: Literal["text", "json", "bytes"] | None = None, token: int | None = None,
-        base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
-    ) -> R:
-        """Write a field of a map."""
-        return self._call("setfield", locals(), "ttl")
-
-    @returns(replies.WriteReply)
-    def rmfield(
-        self, key: str, field: str | Sequence[str], *, type: str | None = None,
-        token: int | None = None, base: int | None = None, if_version: int | None = None,
-        if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
-    ) -> R:
-        """Remove a field of a map."""
-        return self._call("rmfield", locals(), "ttl")
 
     @returns(replies.WriteReply)
     def insert(

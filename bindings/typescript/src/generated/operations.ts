@@ -33,6 +33,8 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   patch: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   delete: { reads: false, durations: [], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": true, "flag": "ephemeral"}] },
   delete_prefix: { reads: false, durations: [], fields: ["level", "revision", "changed", "prefix", "deleted"], receives: true, holds: [] },
+  setfield: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  rmfield: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   incr: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   reset: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   reserve: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
@@ -46,8 +48,6 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   once: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   on: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   off: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  setfield: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  rmfield: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   insert: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   erase: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   append: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
@@ -243,6 +243,25 @@ export abstract class Operations {
     return this.call("delete_prefix", { ...options, prefix });
   }
 
+  /** Write a field of a map. */
+  setfield(
+    key: Arguments["setfield"]["key"],
+    field: Arguments["setfield"]["field"],
+    value: Input,
+    options?: Options<"setfield", "key" | "field" | "value">,
+  ): Promise<Replies["setfield"]> {
+    return this.call("setfield", { ...options, key, field, value });
+  }
+
+  /** Remove a field of a map. */
+  rmfield(
+    key: Arguments["rmfield"]["key"],
+    field: Arguments["rmfield"]["field"],
+    options?: Options<"rmfield", "key" | "field">,
+  ): Promise<Replies["rmfield"]> {
+    return this.call("rmfield", { ...options, key, field });
+  }
+
   /** Add to a counter. */
   incr(
     key: Arguments["incr"]["key"],
@@ -356,25 +375,6 @@ export abstract class Operations {
     options?: Options<"off", "key">,
   ): Promise<Replies["off"]> {
     return this.call("off", { ...options, key });
-  }
-
-  /** Write a field of a map. */
-  setfield(
-    key: Arguments["setfield"]["key"],
-    field: Arguments["setfield"]["field"],
-    value: Input,
-    options?: Options<"setfield", "key" | "field" | "value">,
-  ): Promise<Replies["setfield"]> {
-    return this.call("setfield", { ...options, key, field, value });
-  }
-
-  /** Remove a field of a map. */
-  rmfield(
-    key: Arguments["rmfield"]["key"],
-    field: Arguments["rmfield"]["field"],
-    options?: Options<"rmfield", "key" | "field">,
-  ): Promise<Replies["rmfield"]> {
-    return this.call("rmfield", { ...options, key, field });
   }
 
   /** Insert into a text or a list. */

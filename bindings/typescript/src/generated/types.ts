@@ -134,6 +134,58 @@ export type Arguments = {
     /** Fencing token of the claim */
     token?: number | bigint;
   };
+  setfield: {
+    /** Key name */
+    key: string;
+    /** Use this field of the map, or this path through nested maps */
+    field: string | readonly string[];
+    /** Value to store */
+    value?: Input;
+    /** Content type; a string is text by default */
+    type?: "text" | "json" | "bytes";
+    /** Fencing token of the claim */
+    token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
+    /** Write only if the key has this version; 0 means absent */
+    if_version?: number | bigint;
+    /** Write only if the current value is this agent's write with this seq */
+    if_mine?: number | bigint;
+    /** Write only if nobody else changed the key since the writer saw it */
+    if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
+    /** Delete the key after this time, unless it is put again */
+    ttl?: Duration;
+    /** Annotations to store with the value */
+    metadata?: { [name: string]: string };
+    /** Write only if the key does not exist */
+    if_absent?: boolean;
+  };
+  rmfield: {
+    /** Key name */
+    key: string;
+    /** Use this field of the map, or this path through nested maps */
+    field: string | readonly string[];
+    /** Remove only the field of this type, if several share the name */
+    type?: string;
+    /** Fencing token of the claim */
+    token?: number | bigint;
+    /** The version that the author saw; the key's policy settles later changes */
+    base?: number | bigint;
+    /** Write only if the key has this version; 0 means absent */
+    if_version?: number | bigint;
+    /** Write only if the current value is this agent's write with this seq */
+    if_mine?: number | bigint;
+    /** Write only if nobody else changed the key since the writer saw it */
+    if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
+    /** Delete the key after this time, unless it is put again */
+    ttl?: Duration;
+    /** Annotations to store with the value */
+    metadata?: { [name: string]: string };
+  };
   incr: {
     /** Key name */
     key: string;
@@ -469,58 +521,6 @@ export type Arguments = {
     metadata?: { [name: string]: string };
     /** Write only if the key does not exist */
     if_absent?: boolean;
-  };
-  setfield: {
-    /** Key name */
-    key: string;
-    /** Use this field of the map, or this path through nested maps */
-    field: string | readonly string[];
-    /** Value to store */
-    value?: Input;
-    /** Content type; a string is text by default */
-    type?: "text" | "json" | "bytes";
-    /** Fencing token of the claim */
-    token?: number | bigint;
-    /** The version that the author saw; the key's policy settles later changes */
-    base?: number | bigint;
-    /** Write only if the key has this version; 0 means absent */
-    if_version?: number | bigint;
-    /** Write only if the current value is this agent's write with this seq */
-    if_mine?: number | bigint;
-    /** Write only if nobody else changed the key since the writer saw it */
-    if_unchanged?: boolean;
-    /** Write only if these keys have these versions; 0 means absent */
-    depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is put again */
-    ttl?: Duration;
-    /** Annotations to store with the value */
-    metadata?: { [name: string]: string };
-    /** Write only if the key does not exist */
-    if_absent?: boolean;
-  };
-  rmfield: {
-    /** Key name */
-    key: string;
-    /** Use this field of the map, or this path through nested maps */
-    field: string | readonly string[];
-    /** Remove only the field of this type, if several share the name */
-    type?: string;
-    /** Fencing token of the claim */
-    token?: number | bigint;
-    /** The version that the author saw; the key's policy settles later changes */
-    base?: number | bigint;
-    /** Write only if the key has this version; 0 means absent */
-    if_version?: number | bigint;
-    /** Write only if the current value is this agent's write with this seq */
-    if_mine?: number | bigint;
-    /** Write only if nobody else changed the key since the writer saw it */
-    if_unchanged?: boolean;
-    /** Write only if these keys have these versions; 0 means absent */
-    depends_on?: { [name: string]: number };
-    /** Delete the key after this time, unless it is put again */
-    ttl?: Duration;
-    /** Annotations to store with the value */
-    metadata?: { [name: string]: string };
   };
   insert: {
     /** Key name */
@@ -1921,6 +1921,8 @@ export type Replies = {
   patch: WriteReply;
   delete: PutReply;
   delete_prefix: DeletePrefixReply;
+  setfield: WriteReply;
+  rmfield: WriteReply;
   incr: WriteReply;
   reset: WriteReply;
   reserve: WriteReply;
@@ -1934,8 +1936,6 @@ export type Replies = {
   once: WriteReply;
   on: WriteReply;
   off: WriteReply;
-  setfield: WriteReply;
-  rmfield: WriteReply;
   insert: WriteReply;
   erase: WriteReply;
   append: WriteReply;
@@ -2129,6 +2129,56 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+} | {
+  /** Write a field of a map */
+  op: "setfield";
+  /** Key name */
+  key: string;
+  /** Use this field of the map, or this path through nested maps */
+  field: string | readonly string[];
+  /** Value to store */
+  value?: Input;
+  /** Content type; a string is text by default */
+  type?: "text" | "json" | "bytes";
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
+  /** Write only if the key has this version; 0 means absent */
+  if_version?: number | bigint;
+  /** Write only if the current value is this agent's write with this seq */
+  if_mine?: number | bigint;
+  /** Write only if nobody else changed the key since the writer saw it */
+  if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
+  /** Delete the key after this time, unless it is put again */
+  ttl?: Duration;
+  /** Annotations to store with the value */
+  metadata?: { [name: string]: string };
+  /** Write only if the key does not exist */
+  if_absent?: boolean;
+} | {
+  /** Remove a field of a map */
+  op: "rmfield";
+  /** Key name */
+  key: string;
+  /** Use this field of the map, or this path through nested maps */
+  field: string | readonly string[];
+  /** Remove only the field of this type, if several share the name */
+  type?: string;
+  /** The version that the author saw; the key's policy settles later changes */
+  base?: number | bigint;
+  /** Write only if the key has this version; 0 means absent */
+  if_version?: number | bigint;
+  /** Write only if the current value is this agent's write with this seq */
+  if_mine?: number | bigint;
+  /** Write only if nobody else changed the key since the writer saw it */
+  if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
+  /** Delete the key after this time, unless it is put again */
+  ttl?: Duration;
+  /** Annotations to store with the value */
+  metadata?: { [name: string]: string };
 } | {
   /** Add to a counter */
   op: "incr";
@@ -2452,56 +2502,6 @@ export type GroupEntryInput = {
   metadata?: { [name: string]: string };
   /** Write only if the key does not exist */
   if_absent?: boolean;
-} | {
-  /** Write a field of a map */
-  op: "setfield";
-  /** Key name */
-  key: string;
-  /** Use this field of the map, or this path through nested maps */
-  field: string | readonly string[];
-  /** Value to store */
-  value?: Input;
-  /** Content type; a string is text by default */
-  type?: "text" | "json" | "bytes";
-  /** The version that the author saw; the key's policy settles later changes */
-  base?: number | bigint;
-  /** Write only if the key has this version; 0 means absent */
-  if_version?: number | bigint;
-  /** Write only if the current value is this agent's write with this seq */
-  if_mine?: number | bigint;
-  /** Write only if nobody else changed the key since the writer saw it */
-  if_unchanged?: boolean;
-  /** Write only if these keys have these versions; 0 means absent */
-  depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is put again */
-  ttl?: Duration;
-  /** Annotations to store with the value */
-  metadata?: { [name: string]: string };
-  /** Write only if the key does not exist */
-  if_absent?: boolean;
-} | {
-  /** Remove a field of a map */
-  op: "rmfield";
-  /** Key name */
-  key: string;
-  /** Use this field of the map, or this path through nested maps */
-  field: string | readonly string[];
-  /** Remove only the field of this type, if several share the name */
-  type?: string;
-  /** The version that the author saw; the key's policy settles later changes */
-  base?: number | bigint;
-  /** Write only if the key has this version; 0 means absent */
-  if_version?: number | bigint;
-  /** Write only if the current value is this agent's write with this seq */
-  if_mine?: number | bigint;
-  /** Write only if nobody else changed the key since the writer saw it */
-  if_unchanged?: boolean;
-  /** Write only if these keys have these versions; 0 means absent */
-  depends_on?: { [name: string]: number };
-  /** Delete the key after this time, unless it is put again */
-  ttl?: Duration;
-  /** Annotations to store with the value */
-  metadata?: { [name: string]: string };
 } | {
   /** Insert into a text or a list */
   op: "insert";
