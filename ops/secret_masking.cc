@@ -6,6 +6,7 @@
 #include <set>
 #include <vector>
 
+#include <absl/strings/str_replace.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -24,7 +25,7 @@ bool names_secret(std::string_view variable) {
   std::string name = lower_case(variable) + '_';
   std::ranges::replace_if(name, [](unsigned char one) { return std::isalpha(one) == 0; }, '_');
   for (const std::string word : {"key", "token", "secret", "password", "passwd", "pass",
-                                 "passphrase", "_pwd", "credential", "auth"})
+                                 "passphrase", "_pwd", "credential", "auth", "_pat", "webhook"})
     if (name.contains(word + "_") || name.contains(word + "s_")) return true;
   return false;
 }
@@ -56,7 +57,9 @@ void add_spellings(std::string_view secret, std::set<std::string>& spellings) {
     line.erase(line.find_last_not_of(kBlanks) + 1).erase(0, line.find_first_not_of(kBlanks));
     if (line.size() < kMaskedBytesMin) continue;
     const std::string quoted = Json(to_utf8(line)).dump();
-    spellings.insert({line, percent_encoded(line), quoted.substr(1, quoted.size() - 2)});
+    spellings.insert({line, percent_encoded(line), quoted.substr(1, quoted.size() - 2),
+                      absl::StrReplaceAll(line, {{R"(\)", R"(\\)"}, {"'", R"(\')"}}),  // Python
+                      absl::StrReplaceAll(line, {{"'", R"('\'')"}})});  // a shell's trace
   }
 }
 

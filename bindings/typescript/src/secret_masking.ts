@@ -1,7 +1,8 @@
 // Hides the secrets in this process's environment from the text of a task's failure, by the same
 // rule as ops/secret_masking.cc.
 
-const SECRET_NAME = /(key|token|secret|pass(word|wd|phrase)?|_pwd|credential|auth)s?(?![a-z])/i;
+const SECRET_NAME =
+  /(key|token|secret|pass(word|wd|phrase)?|_pwd|credential|auth|_pat|webhook)s?(?![a-z])/i;
 const URL_PASSWORD = /:\/\/[^/:]*:([^/]*)@/;
 const LENGTH_MIN = 6;
 
@@ -19,7 +20,13 @@ function spellings(secret: string): string[] {
   const lines = secret.split("\n").map((line) => line.trim());
   return lines
     .filter((line) => line.length >= LENGTH_MIN)
-    .flatMap((line) => [line, encodeURIComponent(line), JSON.stringify(line).slice(1, -1)]);
+    .flatMap((line) => [
+      line,
+      encodeURIComponent(line),
+      JSON.stringify(line).slice(1, -1),
+      line.replace(/['\\]/g, "\\$&"), // Python
+      line.replaceAll("'", "'\\''"), // a shell's trace
+    ]);
 }
 
 /** Mask before truncating, because a part of a secret is not recognized. */

@@ -1,6 +1,7 @@
 """A task's failure holds no secret of its worker, and an ended task can be purged."""
 
 import json
+import sys
 import urllib.request
 
 import program
@@ -32,6 +33,14 @@ class TaskSecrets(program.Case):
         self.assertEqual(self.fail_with(f"printf %s '{text}'", **variables)["output"], masked)
         report = f"""$WAGGLE task fail "$WAGGLE_TASK" --why '{text}'"""
         self.assertEqual(self.fail_with(report, **variables)["why"], masked)
+
+    def test_a_secret_is_masked_as_python_and_bash_quote_it(self) -> None:
+        self.serve("--memory")
+        variables = {"GH_PAT": "Pa'ss\"w0rd\\99", "SLACK_WEBHOOK_URL": "https://hooks.test/T0"}
+        script = (f"""{sys.executable} -c 'import os; print([os.environ["GH_PAT"]])'; """
+                  """bash -xc ': "$GH_PAT" $SLACK_WEBHOOK_URL'""")
+        self.assertCountEqual(self.fail_with(script, **variables)["output"].splitlines(),
+                              ["['***']", "+ : '***' ***"])
 
     def test_truncation_leaves_no_part_of_a_secret(self) -> None:
         self.serve("--memory")
