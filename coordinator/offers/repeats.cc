@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "coordinator/offers/share_handover.h"
-#include "protocol/detached.h"
 #include "protocol/instance.h"
 
 namespace waggle {
@@ -55,8 +54,10 @@ bool is_edit(const Record& record) {
          !(record.metadata.contains(kOfferedBy) || record.metadata.contains("charged_to"));
 }
 
+// As the strategies compare them, to which a value differs from its own stub.
 bool differs(const RoundQuestion& question, const RoundInput& input) {
-  return !holds_register(question.present, input.offer.value);
+  const Register* const current = register_in(question.present);
+  return current == nullptr || *current != input.offer.value;
 }
 
 // An amendment decides again as its round did, which had no note of this answer.
