@@ -85,8 +85,12 @@ bool ReceivedVersions::filter(Delivery& delivery) {
       // Otherwise only a later put, which may yet be refused, has made the key known.
       const bool is_received = received.read_as || received.recalled;
       if (is_received && missed_nothing && outcome.changed && outcome.key.empty() &&
-          !received.first_derived.seq)
+          !received.first_derived.seq) {
         save(entry.key, outcome.revision);
+        // A new epoch renumbers the writer, which then no longer recognizes its patch.
+        if (write->mutation.entries.size() == 1 && !write->is_chosen())
+          on_own_commit(outcome.revision);
+      }
       continue;
     }
     if (!lost) {
