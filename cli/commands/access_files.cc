@@ -43,8 +43,9 @@ std::vector<std::string> AccessFiles::reload(const Holders& holders, Which which
   };
   const auto load_tls = [&]() -> Status {
     auto tls = gateway::http::load_tls(config_.http.tls_cert, config_.http.tls_key);
-    if (tls) holders.http->set_tls(*std::move(tls));
-    return to_status(tls);
+    if (!tls) return to_status(tls);
+    holders.http->set_tls(*std::move(tls));
+    return {};
   };
   std::vector<std::string> news;
   const bool new_keys =
