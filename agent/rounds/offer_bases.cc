@@ -97,6 +97,7 @@ void OfferBases::resumable_base(Fields fields, Base& base) const {
 }
 
 void OfferBases::save_offer(const Key& key, const Offer& offer) {
+  if (!step_.resumable()) return;
   ByteWriter out;
   out.number(offer.hlc.bits);
   out.number(offer.serial.bits);

@@ -111,7 +111,7 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
   }
   bases_.assign(command, offer);
   if (Status added = offers_.add(command.key, std::move(offer)); !added) return added;
-  if (step_.resumable()) bases_.save_offer(command.key, offers_.find(command.key)->offer);
+  bases_.save_offer(command.key, offers_.find(command.key)->offer);
   return {};
 }
 
@@ -130,7 +130,7 @@ void RoundResponder::on_write_rebased(const Key& key, const OwnThrough& write) {
   bases_.exclude_from_report(key, write);
   if (auto* held = offers_.find(key)) {
     OfferBases::exclude(write, held->offer.basis);
-    if (step_.resumable()) bases_.save_offer(key, held->offer);
+    bases_.save_offer(key, held->offer);
   }
   for (AskedRound& asked : asked_) {
     if (!asked.reply) continue;

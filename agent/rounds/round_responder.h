@@ -26,7 +26,9 @@ class RoundResponder final : public Component {
         offers_(offers),
         sender_(link),
         bases_(step, link, follower, view, received),
-        epoch_(follower.replica().cursor().epoch) {}
+        epoch_(follower.replica().cursor().epoch) {
+    offers.on_put_since = std::bind_front(&OfferBases::save_offer, &bases_);
+  }
 
   void offer(const OfferCommand& command);
   void reply(const StateReplyCommand& command);

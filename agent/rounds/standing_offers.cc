@@ -153,7 +153,10 @@ Hlc StandingOffers::supersede(const Key& key) {
     if (!held->sent_until) end(key, OfferFate::kSuperseded);
     return id;
   }
-  if (Held* held = find(key)) held->offer.basis.put_since = true;
+  if (Held* held = find(key); held != nullptr &&
+                              !std::exchange(held->offer.basis.put_since, true) &&
+                              held->state == State::kStanding)
+    on_put_since(key, held->offer);
   Unread* const unread = find_unread(key);
   if (unread == nullptr) return {};
   // Once such a write has committed, the next one starts from that.

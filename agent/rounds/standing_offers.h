@@ -37,6 +37,9 @@ class StandingOffers final : public Component {
 
   StandingOffers(Step& step, SessionLink& link, const Replica& replica, ReceivedVersions& received);
 
+  // Is called when a put or delete has changed the basis of an offer that still stands.
+  std::function<void(const Key& key, const Offer& offer)> on_put_since;
+
   // The offer replaces any other for the key. It is stamped, unless an earlier agent has done that.
   [[nodiscard]] Status add(const Key& key, Offer offer);
   void withdraw(const Key& key);

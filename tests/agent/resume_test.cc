@@ -80,6 +80,19 @@ BOOST_FIXTURE_TEST_CASE(the_next_agent_answers_with_the_same_offer_once_it_is_re
   BOOST_TEST((next.sent_offer() == sent_offer()));
 }
 
+BOOST_FIXTURE_TEST_CASE(the_next_agent_knows_of_a_put_that_followed_the_offer, Hosted) {
+  offer_nest();
+  feed(Command(
+      ReadCommand{.request = RequestId(2), .keys = {Key("nest")}, .glob = {}, .at_least = {}}));
+  write(3, PutOp{ContentType::kText, "elm"}, "nest");
+  BOOST_REQUIRE(told<ResumeChanged>() != nullptr);
+  Hosted next(Incarnation(1));
+  next.offer_nest(told<ResumeChanged>()->entries.back().state);
+  next.feed(Command(ResumeCommand{.complete = true}));
+  next.ask_for_nest();
+  BOOST_TEST(next.sent_offer().basis.put_since);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
