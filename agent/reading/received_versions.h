@@ -163,6 +163,9 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void note_overlay(const Key& key, Received& received) const;
   void note_overwrite(const Entry& entry, const Outcome& outcome, Received& received);
   static void note_commit(const Entry& entry, Revision at, Received& received);
+  // `replacement` maps each received document to the new one, or to null. With `creates` it is also
+  // called where there is none.
+  void replace_document(const Key& key, bool creates, const auto& replacement);
   static void mark_derived(Received& received, const OwnThrough& write);
   void apply_note(ReceivedNote note, Revision at);
   void note_listing(const Listed& range);

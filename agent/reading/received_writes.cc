@@ -172,38 +172,36 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
   received.generation = generation_;
 }
 
-void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entry) {
-  const auto found = keys_.find(entry.key);
+void ReceivedVersions::replace_document(const Key& key, bool creates, const auto& replacement) {
+  const auto found = keys_.find(key);
   if (found == keys_.end()) return;
+  for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
+    const RecordPtr document = state->collection.lock();
+    if (register_in(document.get()) == nullptr && !creates) continue;
+    const RecordPtr replaced = replacement(document);
+    state->collection = replaced;
+    values_.keep(key, replaced, step_.now(), !state->field.empty());
+    if (state->field.empty()) return;
+  }
+}
+
+void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entry) {
   // Copying every put would cost more than it gains, but a position in an array needs the copy.
   const auto* put = std::get_if<PutOp>(&entry.op);
   const bool has_positions = put != nullptr && overwrites(entry.op) &&
                              put->content == ContentType::kJson &&
                              mutation.kind != MutationKind::kComputed && put->bytes.contains('[');
-  for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
-    const RecordPtr document = state->collection.lock();
-    if (register_in(document.get()) == nullptr && !has_positions) continue;
-    std::shared_ptr<Record> edited;
-    if (has_positions || !overwrites(entry.op)) {
-      edited = std::make_shared<Record>();
-      edited->value = apply_locally(entry.op, has_positions ? std::nullopt : document->value,
-                                    own_author(step_.options().agent, mutation, entry), 0);
-    }
-    state->collection = edited;
-    values_.keep(entry.key, edited, step_.now(), !state->field.empty());
-    if (state->field.empty()) return;
-  }
+  replace_document(entry.key, has_positions, [&](const RecordPtr& document) -> RecordPtr {
+    if (!has_positions && overwrites(entry.op)) return nullptr;
+    auto edited = std::make_shared<Record>();
+    edited->value = apply_locally(entry.op, has_positions ? std::nullopt : document->value,
+                                  own_author(step_.options().agent, mutation, entry), 0);
+    return edited;
+  });
 }
 
 void ReceivedVersions::forget_document(const Key& key) {
-  const auto found = keys_.find(key);
-  if (found == keys_.end()) return;
-  for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
-    if (register_in(state->collection.lock().get()) == nullptr) continue;
-    state->collection.reset();
-    values_.keep(key, nullptr, step_.now(), !state->field.empty());
-    if (state->field.empty()) return;
-  }
+  replace_document(key, false, [](const RecordPtr&) { return nullptr; });
 }
 
 void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,
