@@ -204,9 +204,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   if (value) record->value = *value;
   record->metadata = entry.metadata;
   record->metadata.erase(kConflictStateMetadata);
-  // In this order, the time to live is the first to get room.
-  for (const auto& [name, text] : kept | std::views::reverse)
-    if (value && !record->metadata.contains(name)) add_metadata(record->metadata, name, text);
+  if (value) add_kept(record->metadata, kept);
   add_metadata(record->metadata, "settled", conflict_name(settle.conflict));
   add_metadata(record->metadata, "settled_by", who);
   if (record->value) record->content = content_hash(*record->value);

@@ -1,11 +1,13 @@
 #include "coordinator/state/record_terms.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "protocol/actor.h"
+#include "protocol/shape.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -33,6 +35,20 @@ Metadata annotations_of(const Record& record) {
                                             kOfCoordinator.contains(entry.first));
   });
   return given;
+}
+
+Metadata not_replaced(Metadata stored, const Metadata& given) {
+  const auto is_annotation = [](const auto& entry) { return !entry.first.starts_with('~'); };
+  const bool annotates = std::ranges::any_of(given, is_annotation);
+  std::erase_if(stored, [&](const auto& entry) {
+    return is_annotation(entry) ? annotates : given.contains(entry.first);
+  });
+  return stored;
+}
+
+void add_kept(Metadata& metadata, const Metadata& kept) {
+  for (const auto& [name, text] : kept | std::views::reverse)
+    if (!metadata.contains(name)) add_metadata(metadata, name, text);
 }
 
 AgentId quota_owner(const Record& record) {

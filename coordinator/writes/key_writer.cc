@@ -51,11 +51,6 @@ bool changes_part(const Mutation& mutation, const Entry& entry) {
          !is_one_of<PutOp, DeleteOp, ReplaceOp>(entry.op);
 }
 
-bool has_annotations(const Entry& entry) {
-  return std::ranges::any_of(entry.metadata,
-                             [](const auto& one) { return !one.first.starts_with('~'); });
-}
-
 // Records when another writer last changed the key, and which one has lost a part of the value.
 void note_other_writers(const Record* before, const Verdict& verdict, const Author& author,
                         Record& record) {
@@ -179,9 +174,7 @@ Entry KeyWriter::as_parked_put(const ResolvedEntry& item, const Author& author) 
     kept = side.metadata;
   }
   Entry put{entry.key, {}, PutOp{value.content, std::move(value.bytes)}, entry.metadata};
-  for (const auto& [name, text] : kept)
-    if (!put.metadata.contains(name) && (name.starts_with('~') || !has_annotations(entry)))
-      add_metadata(put.metadata, name, text);
+  add_kept(put.metadata, not_replaced(std::move(kept), entry.metadata));
   return put;
 }
 
@@ -329,9 +322,10 @@ void KeyWriter::keep_metadata(const Mutation& mutation, ResolvedEntry& item) con
   // The author of a merged put cannot have meant to remove a time to live that it had not seen.
   const bool missed_ttl =
       item.verdict.merged && !(item.ancestor && ttl_millis_of(item.ancestor->metadata));
-  if ((is_partial || missed_ttl) && !ttl_millis_of(entry.metadata))
-    item.kept = remaining_ttl(*item.current, step_.wall_millis());
-  if (is_partial && !has_annotations(entry)) item.kept.merge(annotations_of(*item.current));
+  if (!is_partial && !missed_ttl) return;
+  Metadata stored = remaining_ttl(*item.current, step_.wall_millis());
+  if (is_partial) stored.merge(annotations_of(*item.current));
+  item.kept = not_replaced(std::move(stored), entry.metadata);
   if (!item.kept.empty() && step_.policy(entry.key.value()).signed_writes)
     item.verdict = Verdict::rejects(
         Reason::kInvalid, fmt::format("'{}' has a time to live or metadata, which a signature must "
@@ -461,9 +455,7 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   else if (!record->live() && item.current && item.current->live() && !is_purge(item.entry->op))
     record->merge_state = after_deletion(item.current->merge_state, *item.current->value);
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
-  // In this order, the time to live is the first to get room.
-  for (const auto& [name, text] : item.kept | std::views::reverse)
-    add_metadata(record->metadata, name, text);
+  add_kept(record->metadata, item.kept);
   if (!item.verdict.merged && item.kept.empty())
     record->signature = signature_of(*item.entry, *record);
   // If this put's context stops at an earlier patch, the next one's may leave out this put too.
