@@ -224,6 +224,33 @@ scenario("a process whose clock is behind the thread is refused", async ({ open 
   assert.deepEqual((await graph.getState(CONFIG)).values.messages, ["root", "ahead"]);
 });
 
+scenario("no run hides between the steps of an update", async ({ open, run }) => {
+  const [other, checkpointer] = [oneStep(open()), open()];
+  const messages = async () => (await other.getState(CONFIG)).values.messages;
+  const graph = oneStep(checkpointer);
+  const step = (word, asNode = "node") => ({ updates: [{ values: { messages: [word] }, asNode }] });
+  const last = await graph.bulkUpdateState(CONFIG, [step("0", "__input__"), step("1"), step("2")]);
+  assert.deepEqual(await messages(), ["1", "2"]);
+
+  // Another process commits before the second step has looked at the thread.
+  const getTuple = checkpointer.getTuple.bind(checkpointer);
+  checkpointer.getTuple = (config) => {
+    if (config.configurable.checkpoint_id) run("state", "put", "langgraph/thread/t", "other:1");
+    return getTuple(config);
+  };
+  await assert.rejects(graph.bulkUpdateState(CONFIG, [step("3"), step("4")]), Conflict);
+
+  const outside = AsyncResource.bind((work) => work());
+  checkpointer.getTuple = (config) =>
+    getTuple(config).finally(() => outside(() => other.invoke({ messages: ["run"] }, CONFIG)));
+  await assert.rejects(graph.updateState(CONFIG, null, "__copy__"), Conflict);
+  assert.deepEqual(await messages(), ["1", "2", "3", "run"]);
+
+  checkpointer.getTuple = getTuple;
+  await graph.updateState(last, { messages: ["fork"] }, "node");
+  assert.deepEqual(await messages(), ["1", "2", "fork"]);
+});
+
 scenario(
   "runs that hold the thread lose no message, also with one token",
   async ({ open, server }) => {

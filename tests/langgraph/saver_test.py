@@ -345,6 +345,42 @@ class ConcurrentRunsTest(SaverCase):
             self.assertRaisesRegex(waggle.Rejected, "clock", graph.update_state, config, words)
         self.assertEqual(self.messages(), ["root", "ahead"])
 
+    def test_no_run_hides_between_the_steps_of_an_update(self) -> None:
+        class Overtaken(WaggleSaver):
+            def put(self, *arguments: Any) -> Any:
+                config = super().put(*arguments)
+                overtake("put")
+                return config
+
+            def get_tuple(self, config: Any) -> Any:
+                found = super().get_tuple(config)
+                overtake("get")
+                return found
+
+        def overtake(after: str) -> None:
+            if meanwhile == [after]:
+                self.elsewhere(self.say, meanwhile.pop())
+
+        def blocking(steps: Any) -> Any:
+            return graph.bulk_update_state(CONFIG, steps)
+
+        def with_asyncio(steps: Any) -> Any:
+            return asyncio.run(graph.abulk_update_state(CONFIG, steps))
+
+        graph = one_step(self.enterContext(Overtaken(self.endpoint, timeout=PATIENCE)))
+        first, second = ([({"messages": [word]}, "node", None)] for word in "12")
+        for update in blocking, with_asyncio:
+            self.saver.delete_thread("t")
+            meanwhile = []
+            last = update([[({"messages": ["0"]}, "__input__", None)], first, second])
+            self.assertEqual(self.messages(), ["1", "2"])
+            for after, steps in ("put", [first, second]), ("get", [[(None, "__copy__", None)]]):
+                meanwhile = [after]
+                self.assertRaisesRegex(waggle.Conflict, "another run", update, steps)
+            self.assertEqual(self.messages(), ["1", "2", "1", "put", "get"])
+            graph.update_state(last, {"messages": ["fork"]}, "node")
+            self.assertEqual(self.messages(), ["1", "2", "fork"])
+
     def test_reads_and_sweeps_do_not_overtake_a_run(self) -> None:
         def node(state: State) -> State:
             self.elsewhere(self.messages)

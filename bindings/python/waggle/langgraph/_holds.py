@@ -19,7 +19,7 @@ from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from types import FrameType
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar, cast
 
 from .._extension import _native
 from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, WaggleError
@@ -38,6 +38,7 @@ _TOKEN_KEY = "__pregel_waggle_token"
 _RUN_KEY = "__pregel_waggle_run"
 _RUN_MARK = "__pregel_runtime"  # only a run's private copy of a config has it
 
+ConfigT = TypeVar("ConfigT", bound=Mapping[str, Any])
 Scope: TypeAlias = tuple[str, str, str]  # coordinator, swarm and key
 
 _holds: ContextVar[Mapping[Scope, "HeldThread"]] = ContextVar("waggle_threads", default={})
@@ -196,7 +197,7 @@ class Run:
     token: int | None
     held: HeldThread | None  # None also if the token is from another saver's `config`
     namespace: str | None = None  # None if it is not a graph's run
-    is_update: bool = False  # a step of update_state()
+    is_update: bool = False  # of update_state() or bulk_update_state()
     failure: Exception | None = None
     newest: str = ""  # for a fork, the key of the thread's latest checkpoint when it started
     saved: str = ""  # the id of its latest checkpoint
@@ -256,11 +257,17 @@ class Holds:
             return Run(scope, held.token, held)
         return Run(scope, None, None)
 
-    def bind_update(self, key: str, config: Mapping[str, Any]) -> None:
-        """An update has a private copy of its config too, but only the stack tells it apart."""
-        if any(frame.f_code.co_name.endswith("perform_superstep")
-               and frame.f_locals.get("config") is config for frame in _callers()):
-            config["configurable"][_RUN_KEY] = replace(self.run_of(key, config), is_update=True)
+    def with_update(self, key: str, config: ConfigT) -> ConfigT:
+        """Adds the Run that the calling update's steps share. Only the stack shows an update."""
+        given = config["configurable"]
+        if _RUN_MARK in given or _RUN_KEY in given:
+            return config
+        for frame in _callers():
+            if frame.f_code.co_name in ("bulk_update_state", "abulk_update_state"):
+                new = replace(self.run_of(key, config), is_update=True)
+                run = frame.f_locals.setdefault(_RUN_KEY, new)
+                return cast(ConfigT, {**config, "configurable": {**given, _RUN_KEY: run}})
+        return config
 
     def bind_run(self, key: str, config: Mapping[str, Any]) -> None:
         """Puts a new Run into the config of a run that is starting. A subgraph keeps the token.

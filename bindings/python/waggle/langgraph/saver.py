@@ -103,8 +103,8 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                         for name, value in loaded.channels.items()}))
             return self._tuple(found, loaded)
 
+        config = self._with_update(config)
         thread = self._thread(config)
-        self._holds.bind_update(thread.key, config)
         self._holds.bind_run(thread.key, config)
         run = self._run(config)
         if run.namespace == "" or run.is_update:
@@ -273,7 +273,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             raise failure
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        self._holds.bind_update(self._thread(config).key, config)
+        config = self._with_update(config)
         self._run(config).watch_caller()
         return await asyncio.to_thread(self.get_tuple, config)
 
@@ -295,11 +295,13 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
 
     async def aput(self, config: RunnableConfig, checkpoint: Checkpoint,
                    metadata: CheckpointMetadata, new_versions: ChannelVersions) -> RunnableConfig:
+        config = self._with_update(config)
         with self._run(config).saving(needs_loop=True):
             return await asyncio.to_thread(self.put, config, checkpoint, metadata, new_versions)
 
     async def aput_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]],
                           task_id: str, task_path: str = "") -> None:
+        config = self._with_update(config)
         with self._run(config).saving(needs_loop=True):
             await asyncio.to_thread(self.put_writes, config, writes, task_id, task_path)
 
@@ -345,12 +347,16 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             if found and (result := read(found)):
                 return result
 
+    def _with_update(self, config: RunnableConfig) -> RunnableConfig:
+        return self._holds.with_update(self._thread(config).key, config)
+
     def _run(self, config: RunnableConfig) -> Run:
         return self._holds.run_of(self._thread(config).key, config)
 
     @contextlib.contextmanager
     def _saving(self, config: RunnableConfig) -> Iterator[tuple[Thread, Run]]:
         """Frees what a refused write has left, because that may be what fills the swarm."""
+        config = self._with_update(config)
         thread, run = self._thread(config), self._run(config)
         try:
             with run.saving():

@@ -76,7 +76,7 @@ export class Run {
   early = new Set<string>();
   /** Of its first failed save. */
   failure: unknown;
-  /** A step of updateState(). */
+  /** Of updateState() or bulkUpdateState(). */
   isUpdate = false;
 
   constructor(
@@ -137,6 +137,7 @@ export function withUpdate(config: RunnableConfig, run: Run): RunnableConfig {
 export class Holds {
   // Renewals must not queue behind the saver's writes.
   private readonly client: Client;
+  private readonly lastSteps = new Map<string, Run>(); // by checkpoint id
   private readonly held = new Set<Block>();
 
   constructor(private readonly options: ClientOptions) {
@@ -146,10 +147,20 @@ export class Holds {
   /** The run with that config, or else one in the hold() that this code runs in. */
   runOf(key: string, config?: RunnableConfig): Run {
     const scope = this.scope(key);
-    const run: Run | undefined = runSettings(config)?.[RUN] ?? Object(config?.configurable)[UPDATE];
+    const { [UPDATE]: update, checkpoint_id: id } = Object(config?.configurable);
+    const run: Run | undefined = runSettings(config)?.[RUN] ?? update ?? this.lastSteps.get(id);
     if (run?.scope === scope) return run;
     const block = blocks.getStore()?.get(scope);
     return new Run(scope, block?.ended.signal.aborted ? undefined : block);
+  }
+
+  /**
+   * Lets an update's next call find its run by the checkpoint that it has saved. That call comes in
+   * the same turn of the event loop. A later one is the application's, and a fork.
+   */
+  passOn(run: Run, id: string): void {
+    this.lastSteps.set(id, run);
+    void nextTurn().then(() => this.lastSteps.delete(id));
   }
 
   /**

@@ -26,8 +26,8 @@ import { Found, inOrder, type Loaded, newestKeys, putCheckpoint } from "./checkp
 import { putWrites, readWrites, sortedKeys, type Write } from "./checkpoints.js";
 import { DamagedCheckpoint, type Typed } from "./chunks.js";
 import { Connection } from "./connection.js";
-import { type HeldThread, Holds, type Run, type ThreadHoldOptions } from "./holds.js";
-import { isUpdating, withUpdate } from "./holds.js";
+import type { HeldThread, Run, ThreadHoldOptions } from "./holds.js";
+import { Holds, isUpdating, withUpdate } from "./holds.js";
 import { compareText, keyName, textOf } from "./keys.js";
 import { keepAll, keepLatest, prune } from "./pruning.js";
 import type { CheckpointHead, Version } from "./records.js";
@@ -117,8 +117,9 @@ export class WaggleSaver extends BaseCheckpointSaver {
     this.holds.bindRun(this.thread(config).key, config);
     const run = this.holds.runOf(this.thread(config).key, config);
     const { journal, namespace } = run;
-    run.isUpdate = namespace === undefined && isUpdating();
-    if (namespace === "" || run.isUpdate) {
+    const isUpdate = namespace === undefined && isUpdating();
+    run.isUpdate ||= isUpdate;
+    if (namespace === "" || isUpdate) {
       const [thread, isFork] = [this.thread(config), !!getCheckpointId(config)];
       await journal.begin(thread, isFork);
       const keys = newestKeys(thread, namespaceOf(config), undefined, 1);
@@ -128,7 +129,10 @@ export class WaggleSaver extends BaseCheckpointSaver {
       const loaded = await found.load();
       if (loaded) journal.addLoaded(found.record, loaded);
       const tuple = loaded && (await this.tuple(found, loaded));
-      if (tuple && run.isUpdate) tuple.config = withUpdate(tuple.config, run);
+      if (tuple && isUpdate) {
+        tuple.config = withUpdate(tuple.config, run);
+        tuple.parentConfig &&= withUpdate(tuple.parentConfig, run); // a copy is saved under it
+      }
       if (tuple) this.returned.set(tuple.config, found);
       return tuple;
     });
@@ -218,6 +222,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
     if (!head.parent && metadata?.source !== "fork" && isUpdating()) {
       const thread = this.thread(config);
       const run = this.holds.runOf(thread.key, config);
+      run.isUpdate = true;
       await run.journal.begin(thread, false);
       if (await this.read(config, async () => true)) thread.refuseOvertaken(run);
       config = withUpdate(config, run);
@@ -229,7 +234,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
         serialized.set(channel, this.serde.dumpsTyped(values[channel]));
       return serialized.get(channel);
     };
-    await this.save(config, async (thread, run) => {
+    await this.save(config, head.id, async (thread, run) => {
       const keyOf = (id: string | null) => thread.checkpointKey(head.namespace, id ?? "");
       const isBehind = keyOf(head.id) < keyOf(head.parent) || keyOf(head.id) < run.newest;
       if (isBehind && (run.namespace === head.namespace || run.isUpdate))
@@ -275,7 +280,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
   ): Promise<void> {
     const id = getCheckpointId(config);
     if (!id) throw new Rejected("putWrites() needs a checkpoint_id in config.configurable");
-    await this.save(config, async (thread, run) => {
+    await this.save(config, id, async (thread, run) => {
       const serialized = await Promise.all(
         writes.map(async ([channel, value], at): Promise<Write> => {
           const index = Object.hasOwn(WRITES_IDX_MAP, channel) ? WRITES_IDX_MAP[channel]! : at;
@@ -358,12 +363,14 @@ export class WaggleSaver extends BaseCheckpointSaver {
   /** Frees what a refused write has left, because that may be what fills the swarm. */
   private async save(
     config: RunnableConfig,
+    id: string,
     write: (thread: Thread, run: Run) => Promise<void>,
   ): Promise<void> {
     const thread = this.thread(config);
     const run = this.holds.runOf(thread.key, config);
     try {
       await run.save(() => write(thread, run));
+      if (run.isUpdate && id === run.saved) this.holds.passOn(run, id);
     } catch (error) {
       if (!(error instanceof WaggleError)) throw error;
       const abandoned = run.early;
