@@ -248,9 +248,7 @@ void ClusterNode::leave() {
 }
 
 Status ClusterNode::reload() {
-  const Result<std::vector<IdentityPtr>> revoked = node_.keys->reload();
-  if (!revoked) return std::unexpected(revoked.error());
-  return revoke(*revoked);
+  return node_.keys->reload(std::bind_front(&ClusterNode::revoke, this));
 }
 
 Status ClusterNode::revoke(const std::vector<IdentityPtr>& ended) {

@@ -599,9 +599,7 @@ void CoordinatorRuntime::close_store() {
 Status CoordinatorRuntime::reload() {
   // Safety: first the table, so that nobody who is ended comes in again; then the sessions, then
   // the connections to the broadcasts.
-  const Result<std::vector<IdentityPtr>> ended = parts_->keys->reload();
-  if (!ended) return std::unexpected(ended.error());
-  return revoke(*ended);
+  return parts_->keys->reload(std::bind_front(&CoordinatorRuntime::revoke, this));
 }
 
 Status CoordinatorRuntime::revoke(const std::vector<IdentityPtr>& ended) {

@@ -30,7 +30,7 @@ Result<std::shared_ptr<ServerKeys>> ServerKeys::open(const std::string& key_file
   keys->secret_ = std::move(*secret);
   keys->authorized_file_ = std::move(authorized_file);
   keys->log_ = std::move(log);
-  if (const auto loaded = keys->load(); !loaded) return std::unexpected(loaded.error());
+  if (const auto loaded = keys->load(nullptr); !loaded) return std::unexpected(loaded.error());
   return keys;
 }
 
@@ -39,8 +39,8 @@ std::string ServerKeys::fingerprint() const {
 }
 
 // A missing file admits nobody new. It revokes nobody either, as it may be about to be replaced.
-Result<std::vector<IdentityPtr>> ServerKeys::load() {
-  const Result<std::vector<AuthorizedKey>> keys = read_authorized_keys(authorized_file_);
+Result<std::vector<IdentityPtr>> ServerKeys::load(Status* skipped) {
+  const Result<std::vector<AuthorizedKey>> keys = read_authorized_keys(authorized_file_, skipped);
   if (keys) return admission_.replace(*keys);
   if (keys.error().code != Code::kNotFound) return std::unexpected(keys.error());
   if (admission_.size() == 0) return std::vector<IdentityPtr>();
@@ -51,18 +51,21 @@ Result<std::vector<IdentityPtr>> ServerKeys::load() {
           authorized_file_));
 }
 
-Result<std::vector<IdentityPtr>> ServerKeys::reload() {
+Status ServerKeys::reload(const std::function<Status(const std::vector<IdentityPtr>&)>& revoke) {
   if (!secret_)
     return failed(Code::kRejected, "there are no keys to reload: authentication is not enabled");
-  const MutexLock lock(reloading_);
-  Result<std::vector<IdentityPtr>> revoked = load();
-  if (!revoked) return revoked;
+  MutexLock lock(reloading_);
+  Status skipped;
+  const Result<std::vector<IdentityPtr>> revoked = load(&skipped);
+  if (!revoked) return to_status(revoked);
   std::string names;
   for (const IdentityPtr& who : *revoked)
     names += (names.empty() ? "; revoked: " : ", ") + who->key;
   log_local_action(log_, "keys", authorized_file_,
                    fmt::format("{} authorized{}", admission_.size(), names));
-  return revoked;
+  lock.unlock();
+  const Status ended = revoke(*revoked);
+  return ended ? skipped : ended;
 }
 
 std::unique_ptr<ZapHandler> ServerKeys::guard(const ZmqContext& context) const {

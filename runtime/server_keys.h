@@ -36,11 +36,12 @@ class ServerKeys {
   void admit_nodes() {
     if (secret_) admission_.admit_nodes(secret_->pub());
   }
-  // Reads the authorized keys again, and returns the identities whose sessions must end.
-  [[nodiscard]] Result<std::vector<IdentityPtr>> reload();
+  // Reads the authorized keys again, and passes the identities whose sessions must end to `revoke`.
+  // An invalid line is an error, but the other lines apply.
+  [[nodiscard]] Status reload(const std::function<Status(const std::vector<IdentityPtr>&)>& revoke);
 
  private:
-  [[nodiscard]] Result<std::vector<IdentityPtr>> load();
+  [[nodiscard]] Result<std::vector<IdentityPtr>> load(Status* skipped);
   void log_refusal(const ZapHandler::Refusal& refusal) const;
 
   SecretKeyPtr secret_;

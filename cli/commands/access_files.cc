@@ -38,7 +38,7 @@ std::vector<std::string> AccessFiles::reload(const Holders& holders, Which which
     const std::string error = loaded ? "" : loaded.error().text;
     const bool is_new = std::exchange(logged_errors_[&files], error) != error;
     if (!loaded && (is_new || which == Which::kAll))
-      log_error("a file cannot be reloaded, so its permissions are unchanged: " + error);
+      log_error("a file cannot be reloaded in full: " + error);
     return loaded.has_value();
   };
   const auto load_tls = [&]() -> Status {
@@ -48,9 +48,13 @@ std::vector<std::string> AccessFiles::reload(const Holders& holders, Which which
     return {};
   };
   std::vector<std::string> news;
-  const bool new_keys =
-      !config_.serve_key.empty() && load(keys_, [&] { return holders.server.reload(); });
-  if (new_keys) news.push_back(counted(holders.server.authorized(), "key") + " authorized");
+  bool new_keys = false;  // an invalid line does not keep the others from applying
+  const auto load_keys = [&] {
+    new_keys = true;
+    return holders.server.reload();
+  };
+  if (!config_.serve_key.empty() && load(keys_, load_keys))
+    news.push_back(counted(holders.server.authorized(), "key") + " authorized");
   if (!config_.access_rules.empty() && load(rules_, [&] { return load_rules(holders); }))
     news.emplace_back("access rules reloaded");
   // Revoking a key also revokes tokens.
@@ -78,12 +82,12 @@ Status AccessFiles::load_rules(const Holders& holders) const {
 Status AccessFiles::load_tokens(const Holders& holders) const {
   TokenFiles files = holders.http->token_files();
   const Status tokens_read = files.read_tokens(config_);
-  const Status keys_read = keys_.failing() ? Status() : files.read_revocations(config_);
+  const Status keys_read = files.read_revocations(config_);
   const gateway::http::TokenTable valid = files.valid_tokens();
   const std::vector<IdentityPtr> ended = holders.tokens.replace(valid);
   holders.http->set_tokens(std::move(files), valid);
   if (Status revoked = holders.server.revoke(ended); !revoked) return revoked;
-  return tokens_read ? keys_read : tokens_read;
+  return tokens_read && !keys_.failing() ? keys_read : tokens_read;
 }
 
 StatusCounters AccessFiles::counters() const {

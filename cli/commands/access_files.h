@@ -1,8 +1,9 @@
 #pragma once
 
 // Keeps `waggle serve` in step with its authorized keys, access rules, tokens and TLS files. Each
-// is loaded on its own, so a mistake in one does not delay a revocation in another. A file that
-// cannot be loaded keeps its last contents.
+// is loaded on its own, so a mistake in one does not delay a revocation in another. An invalid line
+// among keys or tokens grants nothing. Otherwise a file that cannot be loaded keeps its last
+// contents.
 
 #include <cstdint>
 #include <map>

@@ -73,10 +73,11 @@ int authorize(const CommandLine& line, const std::string& file) {
 
 // Revokes an agent's HTTP tokens wherever none of its other keys admits it. Returns the agents.
 Result<std::set<AgentId>> revoke_tokens(const std::string& file,
-                                        const std::function<bool(const AuthorizedKey&)>& revoked) {
+                                        const std::function<bool(const AuthorizedKey&)>& revoked,
+                                        Status& skipped) {
   const Result<OpenFile> lock = lock_key_file(file);
   if (!lock) return std::unexpected(lock.error());
-  const auto keys = read_authorized_keys(file);
+  const auto keys = read_authorized_keys(file, &skipped);
   if (!keys) return std::unexpected(keys.error());
   std::set<AgentId> agents;
   std::string lines;
@@ -120,7 +121,8 @@ int revoke(const CommandLine& line, const std::string& file) {
     return fingerprint ? key.key.fingerprint() == given : key.key == named;
   };
   // Tokens first, so that an interrupted command can be repeated.
-  const Result<std::set<AgentId>> without_tokens = revoke_tokens(file, selected);
+  Status skipped;
+  const Result<std::set<AgentId>> without_tokens = revoke_tokens(file, selected, skipped);
   if (!without_tokens) return fail(without_tokens.error(), line.json);
   const auto gone = revoke_keys(file, selected);
   if (!gone) return fail(gone.error(), line.json);
@@ -129,6 +131,7 @@ int revoke(const CommandLine& line, const std::string& file) {
                                                               line.keys.agent, file)
                                                 : fmt::format("that key is not in '{}'", file)},
                 line.json);
+  if (!skipped) say("the file still has an invalid line: " + skipped.error().text);
   for (const AuthorizedKey& key : *gone) {
     if (line.json) {
       if (!print_json(key_json(key).set("file", file))) return kExitFailure;

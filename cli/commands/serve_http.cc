@@ -84,17 +84,17 @@ Status TokenFiles::read_tokens(const Config& config) {
   Result<KeyFileText> file = read_key_file(path);
   if (!file) return to_status(file);
   if (Status own = check_own(file->mode, path); !own) return own;
-  Result<gateway::http::TokenTable> tokens = gateway::http::parse_tokens(file->text, path);
-  if (!tokens) return to_status(tokens);
-  listed_ = *std::move(tokens);
+  Status skipped;
+  listed_ = gateway::http::parse_tokens(file->text, path, &skipped).value();
   token_text_ = std::move(file->text);
-  return {};
+  return skipped;
 }
 
 Status TokenFiles::read_revocations(const Config& config) {
   if (config.serve_key.empty()) return {};
   Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
   if (!keys) return keys.error().code == Code::kNotFound ? Status() : to_status(keys);
+  if (Status own = check_own(keys->mode, config.authorized_keys_file()); !own) return own;
   authorized_text_ = std::move(keys->text);
   return {};
 }

@@ -14,10 +14,10 @@
 
 namespace waggle::cli {
 
-// The last valid contents of the two files that decide which tokens are valid.
+// The last readable contents of the two files that decide which tokens are valid.
 class TokenFiles {
  public:
-  // A failure changes nothing.
+  // An invalid line is an error, but the other lines apply. Any other failure changes nothing.
   [[nodiscard]] Status read_tokens(const Config& config);
   [[nodiscard]] Status read_revocations(const Config& config);
   // Leaves out the tokens that were revoked together with their agent's key.

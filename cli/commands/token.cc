@@ -100,13 +100,15 @@ Result<Report> edit_tokens(const CommandLine& line, const std::string& path, boo
   Result<KeyFileText> file = read_key_file(path);
   if (adds && !file && file.error().code == Code::kNotFound) file = KeyFileText{};
   if (!file) return std::unexpected(file.error());
-  const auto tokens = gateway::http::parse_tokens(file->text, path);
+  Status skipped;  // a mistake on another line must not delay a revocation
+  const auto tokens = gateway::http::parse_tokens(file->text, path, adds ? nullptr : &skipped);
   if (!tokens) return std::unexpected(tokens.error());
   auto output = adds ? append_token(line, file->text)
                      : remove_tokens(line.arguments.text("name"), *tokens, file->text);
-  if (!output) return output;
+  if (!output) return std::unexpected(skipped ? output.error() : skipped.error());
   if (const Status saved = replace_key_file(path, file->text, kTokenFileMode); !saved)
     return std::unexpected(saved.error());
+  if (!skipped) say("the file still has an invalid line: " + skipped.error().text);
   return output;
 }
 

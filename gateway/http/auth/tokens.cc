@@ -63,11 +63,11 @@ Result<IdentityPtr> token_identity(std::string_view hash, std::string_view agent
   return std::make_shared<const Identity>(who);
 }
 
-Result<TokenTable> parse_tokens(std::string_view text, const std::string& path) {
+Result<TokenTable> parse_tokens(std::string_view text, const std::string& path, Status* skipped) {
   TokenTable table;
-  for (int number = 1; !text.empty(); ++number)
-    if (const Status added = add_token_line(next_line(text), table); !added)
-      return failed(Code::kRejected, fmt::format("{}:{}: {}", path, number, added.error().text));
+  const auto add = [&](std::string_view line) { return add_token_line(line, table); };
+  if (Status read = add_lines(text, path, add, skipped); !read)
+    return std::unexpected(read.error());
   return table;
 }
 

@@ -22,7 +22,9 @@ using TokenTable = std::map<std::string, IdentityPtr>;  // by token_hash()
 [[nodiscard]] Result<IdentityPtr> token_identity(std::string_view hash, std::string_view agent,
                                                  std::string_view swarm);
 
-// `path` is for error messages.
-[[nodiscard]] Result<TokenTable> parse_tokens(std::string_view text, const std::string& path);
+// `path` is for error messages. With `skipped`, invalid lines are left out, and it gets the first
+// error.
+[[nodiscard]] Result<TokenTable> parse_tokens(std::string_view text, const std::string& path,
+                                              Status* skipped = nullptr);
 
 }  // namespace waggle::gateway::http

@@ -193,4 +193,15 @@ std::string_view next_word(std::string_view& rest) {
   return word;
 }
 
+Status add_lines(std::string_view text, const std::string& path,
+                 const std::function<Status(std::string_view)>& add, Status* skipped) {
+  Status first;
+  for (int number = 1; !text.empty(); ++number)
+    if (const Status added = add(next_line(text)); !added && first)
+      first = failed(Code::kRejected, fmt::format("{}:{}: {}", path, number, added.error().text));
+  if (skipped == nullptr) return first;
+  *skipped = std::move(first);
+  return {};
+}
+
 }  // namespace waggle

@@ -7,6 +7,7 @@
 // URL-safe alphabet without padding (RFC 4648 section 5), so that a key is one word in a shell.
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -63,5 +64,9 @@ struct KeyFileText {
 // Each takes off the front what it gives.
 [[nodiscard]] std::string_view next_line(std::string_view& rest);
 [[nodiscard]] std::string_view next_word(std::string_view& rest);
+// Passes each line to `add`, and fails with the path and number of the first that it refuses. With
+// `skipped` it goes on instead, and stores that error there.
+[[nodiscard]] Status add_lines(std::string_view text, const std::string& path,
+                               const std::function<Status(std::string_view)>& add, Status* skipped);
 
 }  // namespace waggle

@@ -112,28 +112,27 @@ struct AuthorizedLines {
   std::vector<AuthorizedKey> keys;
 };
 
-Result<AuthorizedLines> read_lines(const std::string& path) {
+Result<AuthorizedLines> read_lines(const std::string& path, Status* skipped = nullptr) {
   Result<KeyFileText> file = read_key_file(path);
   if (!file) return std::unexpected(std::move(file.error()));
   if (Status own = check_own(file->mode, path); !own) return std::unexpected(own.error());
   AuthorizedLines out{std::move(file->text), file->mode & 0777, {}};
-  std::string_view rest = out.text;
   std::map<Key32, std::size_t> listed;  // both parts of each key, with its index
-  for (std::uint32_t number = 1; !rest.empty(); ++number) {
-    const auto wrong = [&](const std::string& why) {
-      return failed(Code::kRejected, fmt::format("{}:{}: {}", path, number, why));
-    };
-    Result<std::optional<AuthorizedKey>> key = authorized_of(next_line(rest));
-    if (!key) return wrong(key.error().text);
-    if (!*key) continue;
-    for (const Key32& part : {(*key)->key.link, (*key)->key.signing}) {
-      const std::size_t first = listed.try_emplace(part, out.keys.size()).first->second;
-      if (first != out.keys.size())
-        return wrong(fmt::format("key {} is already listed for agent '{}'",
-                                 (*key)->key.fingerprint(), out.keys[first].agent.value()));
-    }
+  const auto add = [&](std::string_view line) -> Status {
+    Result<std::optional<AuthorizedKey>> key = authorized_of(line);
+    if (!key || !*key) return to_status(key);
+    const std::array parts{(*key)->key.link, (*key)->key.signing};
+    for (const Key32& part : parts)
+      if (const auto first = listed.find(part); first != listed.end())
+        return failed(Code::kRejected, fmt::format("key {} is already listed for agent '{}'",
+                                                   (*key)->key.fingerprint(),
+                                                   out.keys[first->second].agent.value()));
+    for (const Key32& part : parts) listed.emplace(part, out.keys.size());
     out.keys.push_back(*std::move(*key));
-  }
+    return {};
+  };
+  if (Status read = add_lines(out.text, path, add, skipped); !read)
+    return std::unexpected(std::move(read.error()));
   return out;
 }
 
@@ -282,8 +281,8 @@ Result<LinkKeysPtr> read_link_keys(const std::string& own, const std::string& co
 
 // ---- authorized keys ---------------------------------------------------------------------------
 
-Result<std::vector<AuthorizedKey>> read_authorized_keys(const std::string& path) {
-  Result<AuthorizedLines> lines = read_lines(path);
+Result<std::vector<AuthorizedKey>> read_authorized_keys(const std::string& path, Status* skipped) {
+  Result<AuthorizedLines> lines = read_lines(path, skipped);
   if (!lines) return std::unexpected(std::move(lines.error()));
   return std::move(lines->keys);
 }
@@ -323,7 +322,8 @@ Result<std::vector<AuthorizedKey>> revoke_keys(
     const std::string& path, const std::function<bool(const AuthorizedKey&)>& matches) {
   const Result<OpenFile> lock = lock_key_file(path);
   if (!lock) return std::unexpected(lock.error());
-  const Result<AuthorizedLines> lines = read_lines(path);
+  Status skipped;
+  const Result<AuthorizedLines> lines = read_lines(path, &skipped);
   if (!lines) return std::unexpected(lines.error());
   std::vector<AuthorizedKey> gone;
   std::string kept;
@@ -337,6 +337,7 @@ Result<std::vector<AuthorizedKey>> revoke_keys(
       kept += fmt::format("{}\n", line);
     }
   }
+  if (gone.empty() && !skipped) return std::unexpected(skipped.error());  // it may be on that line
   if (gone.empty()) return gone;
   if (Status replaced = replace_key_file(path, kept, lines->mode); !replaced)
     return std::unexpected(std::move(replaced.error()));

@@ -97,12 +97,15 @@ struct AuthorizedKey {
 };
 
 // Errors: kNotFound; kRejected with file and line, also for a key that comes twice; kDenied when
-// others can write the file.
-[[nodiscard]] Result<std::vector<AuthorizedKey>> read_authorized_keys(const std::string& path);
+// others can write the file. With `skipped`, invalid lines are left out, and it gets the first
+// error.
+[[nodiscard]] Result<std::vector<AuthorizedKey>> read_authorized_keys(const std::string& path,
+                                                                      Status* skipped = nullptr);
 // Adds a line, in a file that is replaced as a whole; makes the file where there is none. Errors:
 // those of reading; kRejected when the key is there already.
 [[nodiscard]] Status authorize_key(const std::string& path, const AuthorizedKey& added);
-// Takes out every line that `matches`; the other lines stay as they are. Gives those that went.
+// Takes out every line that `matches`; the other lines stay as they are, also invalid ones. Gives
+// those that went.
 [[nodiscard]] Result<std::vector<AuthorizedKey>> revoke_keys(
     const std::string& path, const std::function<bool(const AuthorizedKey&)>& matches);
 

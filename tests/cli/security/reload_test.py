@@ -33,7 +33,7 @@ class Reload(program.Case):
     def spoil(self, name: str) -> None:
         with open(self.directory / name, "a") as file:
             file.write("nonsense\n")
-        self.server.wait_for_message(f"its permissions are unchanged: {name}:")
+        self.server.wait_for_message(f"cannot be reloaded in full: {name}:")
 
     def test_a_key_and_its_tokens_are_revoked_while_the_other_files_are_broken(self) -> None:
         self.spoil("rules")
@@ -52,6 +52,18 @@ class Reload(program.Case):
         self.out("token", "revoke", "web", "--tokens", "tokens")
         self.until(lambda: self.status("web") == 401, "the token is refused")
         self.assertEqual([self.status(agent) for agent in ("ada", "bob")], [200, 401])
+
+    def test_an_invalid_line_does_not_delay_a_revocation_in_its_own_file(self) -> None:
+        self.spoil("tokens")
+        self.spoil("authorized_keys")
+        for command in (("token", "revoke", "web", "--tokens", "tokens"),
+                        ("keys", "revoke", "--id", "bob", "--authorized-keys", "authorized_keys")):
+            self.assertIn("still has an invalid line", self.expect(0, *command).stderr)
+            self.assertRegex(self.expect(1, *command).stderr, r"s:\d+: expected")
+        for agent in "web", "bob":
+            self.until(lambda agent=agent: self.status(agent) == 401, "the token is refused")
+        self.assertEqual([self.exit_code(agent, "status") for agent in ("ada", "bob")], [0, 7])
+        self.assertEqual((self.status("ada"), self.exit_code("ada", "health")), (200, 5))
 
     def test_a_broken_file_fails_health_until_it_is_fixed_but_the_server_stays_ready(self) -> None:
         self.spoil("rules")
