@@ -82,7 +82,7 @@ Result<DatabaseAddress> begin_restore(const ClusterOptions& options) {
 
 Result<CheckpointInfo> upload_saved_shard(ShardLog log, const RecordSealer& sealer,
                                           SnapshotInput& input, const ClusterManifest::Shard& saved,
-                                          const std::vector<AuxRow>& erasures) {
+                                          const LaterErasures& erasures) {
   if (const Status found = input.select(saved.range); !found) return std::unexpected(found.error());
   const Result<std::int64_t> id = log.new_checkpoint_id();
   if (!id) return std::unexpected(id.error());

@@ -77,9 +77,7 @@ Result<QueryResult> wait_until_erased(ClientExecutor& executor, const Arguments&
 // Waits until the directory of scheduled snapshots has every purge that preceded `status`.
 Status wait_until_logged(ClientExecutor& executor, Result<QueryResult> status,
                          std::chrono::steady_clock::time_point deadline) {
-  const auto first = status_counter(*status, "store_purge_moves");
-  // The move that was running may have missed the purge.
-  for (auto moves = first; moves && *moves < *first + 2;) {
+  while (status_counter(*status, "store_purges_queued")) {
     if (std::chrono::steady_clock::now() >= deadline)
       return failed(
           Code::kTimeout,
@@ -87,7 +85,6 @@ Status wait_until_logged(ClientExecutor& executor, Result<QueryResult> status,
     pause_for(kPurgePoll);
     status = executor.query(StatusQuery{});
     if (!status) return to_status(status);
-    moves = status_counter(*status, "store_purge_moves");
   }
   return {};
 }

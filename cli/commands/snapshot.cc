@@ -266,7 +266,7 @@ int snapshot_restore(const CommandLine& line, const Config& config) {
   std::string text = fmt::format("restored {} to {}, as the new epoch {}\n",
                                  summary_text(request.file, restored->summary), directory,
                                  to_hex(request.epoch.value()));
-  if (!restored->erasures.empty())
+  if (!restored->erasures.rows.empty())
     text += "the first start applies the purges and privacy settings that came after it\n";
   text += swarm_table(restored->summary, &restored->audit);
   return print_report(Report{out, text}, line.json);

@@ -42,11 +42,11 @@ std::jthread SnapshotSchedule::start(const std::string& origin) {
 void SnapshotSchedule::move_erasures(const SnapshotDirectory& directory,
                                      const std::stop_token& stop) {
   for (bool running = true; running;) {
-    running = cluster::sleep_for(kSnapshotPollMin, stop);
-    Status done = create_erasure_queue(taker_.data());
-    if (done) done = move_queued_erasures(taker_.data(), directory.erasure_log(unix_seconds_now()));
+    wait_for_erasures(kSnapshotPollMin, stop);
+    running = !stop.stop_requested();
+    Status done = move_queued_erasures(taker_.data(), directory.erasure_log(unix_seconds_now()));
+    if (done) done = create_erasure_queue(taker_.data());
     if (done) {
-      ++erasure_moves_;
       erasures_failing_ = false;
     } else if (!erasures_failing_.exchange(true)) {
       log_error("ALARM: a restore would undo the latest purges and privacy settings: " +
@@ -151,8 +151,8 @@ StatusCounters SnapshotSchedule::counters() const {
       {"snapshot_interval_seconds", settings_.interval_millis / 1000},
       {"snapshot_failures", failures_},
       {"snapshot_failures_in_a_row", failures_in_a_row_ + (erasures_failing_ ? 1 : 0)}};
-  // Present only while erasures are queued, for `purge --wait`.
-  if (has_queued_erasures(taker_.data())) counters["store_purge_moves"] = erasure_moves_;
+  // For `purge --wait`.
+  if (has_queued_erasures(taker_.data())) counters["store_purges_queued"] = 1;
   if (const std::int64_t newest = newest_; newest != 0)
     counters["snapshot_age_seconds"] = std::max<std::int64_t>(unix_seconds_now() - newest, 0);
   return counters;

@@ -48,8 +48,7 @@ class SnapshotSchedule {
   Instant due_since_ = Instant::never();  // while another process holds the directory's lock
   // Snapshots are identified by their Unix time in seconds.
   std::set<std::int64_t> damaged_;
-  std::atomic<std::int64_t> newest_ = 0;          // 0: there is no good snapshot
-  std::atomic<std::uint64_t> erasure_moves_ = 0;  // that succeeded
+  std::atomic<std::int64_t> newest_ = 0;  // 0: there is no good snapshot
   std::atomic<bool> erasures_failing_ = false;
 
   mutable Mutex mutex_;

@@ -101,6 +101,8 @@ class StoreDirectory {
 // Takes all permissions from the group and others. Only for an entry that the store has created:
 // the directory around it may be the user's, and keeps its mode.
 [[nodiscard]] Status make_private(const std::string& path);
+// Returns 0, or the error number.
+[[nodiscard]] int write_fully(int file, std::string_view bytes);
 // Makes the entries of a directory durable.
 [[nodiscard]] Status sync_directory(const std::string& path);
 // "PATH: TEXT (strerror)"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <map>
 
 #include "base/parse_number.h"
 #include "capnp/records.h"
@@ -152,21 +151,14 @@ Status dump_rows(RocksdbDatabase& database, const rocksdb::Snapshot* at,
   return writer.finish();
 }
 
-Status dump_snapshot(SnapshotReader& reader, const std::vector<AuxRow>& added,
-                     const RecordSealer& sealer, std::int64_t checkpoint, const RecordSink& sink) {
+Status dump_snapshot(SnapshotReader& reader, const LaterErasures& added, const RecordSealer& sealer,
+                     std::int64_t checkpoint, const RecordSink& sink) {
   const DumpTarget target{sealer, checkpoint, sink};
   PartWriter writer({.seq = ImportSource::kSeq}, target);
-  // An entity must also stay private in a swarm that is newer than the snapshot.
-  std::map<std::string, SwarmRow, std::less<>> missing;
-  for (const AuxRow& row : added) missing[store_keys::swarm(row.swarm)].swarm = row.swarm;
-  Status read = reader.read_all([&](const auto& family, auto key, auto value) {
-    if (const auto found = missing.find(key); family == "meta" && found != missing.end())
-      missing.erase(found);
-    return writer.add(family, key, value);
-  });
-  for (const auto& [key, row] : missing)
-    if (read) read = writer.add("meta", key, encode_stored(row));
-  for (const AuxRow& row : added)
+  Status read = reader.read_all(std::bind_front(&PartWriter::add, &writer));
+  for (const auto& [id, row] : added.new_swarms)
+    if (read) read = writer.add("meta", store_keys::swarm(id), encode_stored(row));
+  for (const AuxRow& row : added.rows)
     if (read) read = writer.add("meta", store_keys::aux(row), row.value);
   return read ? writer.finish() : read;
 }

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <condition_variable>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <map>
 #include <set>
 #include <sstream>
@@ -30,8 +31,17 @@ namespace {
 constexpr std::string_view kQueuedErasures = "new";
 constexpr std::string_view kMovingErasures = "moving";
 
-// Keeps a queue from being renamed during an append. A data directory belongs to one process.
-Mutex erasure_queue_mutex;
+constexpr std::chrono::seconds kLongestPromptMove{1};
+
+// What the committing threads share with the one that moves the queue.
+struct ErasureProgress {
+  Mutex mutex;  // also keeps a queue from being renamed during an append
+  std::condition_variable_any changed;
+  std::uint64_t queued WAGGLE_GUARDED_BY(mutex) = 0;  // appends
+  std::uint64_t tried WAGGLE_GUARDED_BY(mutex) = 0;   // of those, before the last finished move
+  bool has_mover WAGGLE_GUARDED_BY(mutex) = false;
+  bool is_slow WAGGLE_GUARDED_BY(mutex) = false;
+} erasure_progress;
 
 // What one batch erased in one swarm.
 struct Erased {
@@ -122,13 +132,8 @@ Result<Erased> decrypt_erased(std::string_view rest, const StoreKeyPtr& key) {
 // The lock is for nodes that share a directory over NFS, where appending is not atomic.
 Status append_synced(const std::filesystem::path& file, std::string_view text) {
   const int fd = ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-  bool done = fd >= 0 && flock(fd, LOCK_EX) == 0;
-  while (done && !text.empty()) {
-    const ssize_t count = ::write(fd, text.data(), text.size());
-    done = count >= 0;
-    if (done) text.remove_prefix(static_cast<std::size_t>(count));
-  }
-  const int error = done && fsync(fd) == 0 ? 0 : errno;
+  int error = fd >= 0 && flock(fd, LOCK_EX) == 0 ? write_fully(fd, text) : errno;
+  if (error == 0 && fsync(fd) != 0) error = errno;
   if (fd >= 0) ::close(fd);
   if (error == 0) return sync_directory(file.parent_path());
   return failed(Code::kUnavailable, system_text(file, "cannot be written", error));
@@ -145,6 +150,10 @@ Result<std::string> read_erasures(const std::filesystem::path& file) {
 }  // namespace
 
 Status create_erasure_queue(const std::string& data) {
+  {
+    const MutexLock lock(erasure_progress.mutex);
+    erasure_progress.has_mover = true;
+  }
   if (mkdir(erasure_queue(data).c_str(), 0700) == 0) return sync_directory(data);
   if (errno == EEXIST) return {};
   return failed(Code::kUnavailable, system_text(erasure_queue(data), "cannot be created", errno));
@@ -160,8 +169,24 @@ Status queue_erasures(const std::string& data, RocksdbDatabase& database, const 
     if (const auto* swarm = std::get_if<SwarmRow>(&row);
         swarm != nullptr && erased.contains(swarm->swarm))
       text += encode_erasure(store, *swarm, erased.at(swarm->swarm), key);
-  const MutexLock lock(erasure_queue_mutex);
-  return append_synced(erasure_queue(data) / kQueuedErasures, text);
+  ErasureProgress& progress = erasure_progress;
+  MutexLock lock(progress.mutex);
+  if (Status done = append_synced(erasure_queue(data) / kQueuedErasures, text); !done) return done;
+  const std::uint64_t number = ++progress.queued;
+  progress.changed.notify_all();
+  const auto was_tried = [&]() WAGGLE_REQUIRES(progress.mutex) { return progress.tried >= number; };
+  if (progress.has_mover && !progress.is_slow &&
+      !progress.changed.wait_for(lock, kLongestPromptMove, was_tried))
+    progress.is_slow = true;
+  return {};
+}
+
+void wait_for_erasures(Millis longest, const std::stop_token& stop) {
+  ErasureProgress& progress = erasure_progress;
+  MutexLock lock(progress.mutex);
+  progress.changed.wait_for(
+      lock, stop, std::chrono::milliseconds(longest.count),
+      [&]() WAGGLE_REQUIRES(progress.mutex) { return progress.tried < progress.queued; });
 }
 
 bool has_queued_erasures(const std::string& data) {
@@ -179,18 +204,28 @@ Status move_queued_erasures(const std::string& data, const std::string& log) {
     if (!done || unlink(moving.c_str()) == 0) return done;
     return failed(Code::kUnavailable, system_text(moving, "cannot be deleted", errno));
   };
-  if (Status earlier = move(); !earlier) return earlier;
-  if (const MutexLock lock(erasure_queue_mutex);
-      std::rename((erasure_queue(data) / kQueuedErasures).c_str(), moving.c_str()) != 0 &&
+  const auto start = std::chrono::steady_clock::now();
+  Status done = move();  // what an earlier attempt has left
+  ErasureProgress& progress = erasure_progress;
+  MutexLock lock(progress.mutex);
+  const std::uint64_t queued = progress.queued;
+  if (done && std::rename((erasure_queue(data) / kQueuedErasures).c_str(), moving.c_str()) != 0 &&
       errno != ENOENT)
-    return failed(Code::kUnavailable, system_text(moving, "cannot be created", errno));
-  return move();
+    done = failed(Code::kUnavailable, system_text(moving, "cannot be created", errno));
+  lock.unlock();
+  if (done) done = move();
+  lock.lock();
+  if (std::exchange(progress.tried, queued) < queued)
+    progress.is_slow = std::chrono::steady_clock::now() - start > kLongestPromptMove;
+  progress.changed.notify_all();
+  return done;
 }
 
-Result<std::vector<AuxRow>> later_erasures(std::string_view log, const RowAudit& snapshot,
-                                           std::vector<StoreKeyPtr> keys) {
+Status add_later_erasures(std::string_view log, std::vector<StoreKeyPtr> keys,
+                          CheckedSnapshot& checked) {
+  const RowAudit& snapshot = checked.audit;
+  std::vector<AuxRow>& rows = checked.erasures.rows;
   keys.emplace_back();
-  std::vector<AuxRow> rows;
   std::istringstream lines{std::string(log)};
   for (std::string line; std::getline(lines, line);) {
     const auto entry = decode_fields<ErasureEntry>(from_base64(line).value_or(""));
@@ -220,8 +255,10 @@ Result<std::vector<AuxRow>> later_erasures(std::string_view log, const RowAudit&
     for (const auto& [name, note] : erased->markers)
       for (const AuxTable table : {AuxTable::kPresenceMarkers, AuxTable::kLaterPrivacy})
         rows.push_back({entry->swarm, table, name, note});
+    if (saved == nullptr && !erased->markers.empty())
+      checked.erasures.new_swarms[entry->swarm].swarm = entry->swarm;
   }
-  return rows;
+  return {};
 }
 
 Status find_later_erasures(const std::string& file, const std::vector<StoreKeyPtr>& keys,
@@ -249,9 +286,8 @@ Status find_later_erasures(const std::string& file, const std::vector<StoreKeyPt
                                        "repeat its purges, or move the snapshot elsewhere");
     const Result<std::string> text = read_erasures(log);
     if (!text) return to_status(text);
-    const Result<std::vector<AuxRow>> rows = later_erasures(*text, snapshot.audit, keys);
-    if (!rows) return failed(rows.error().code, log.string() + ": " + rows.error().text);
-    std::ranges::copy(*rows, std::back_inserter(snapshot.erasures));
+    if (const Status added = add_later_erasures(*text, keys, snapshot); !added)
+      return failed(added.error().code, log.string() + ": " + added.error().text);
   }
   return {};
 }

@@ -1,6 +1,5 @@
 #include "memory/snapshot/rocksdb_snapshot.h"
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -90,12 +89,8 @@ class RowImport {
     return batch_.GetDataSize() < kBatchBytes ? Status() : write();
   }
   // The rows that know of epochs, in a new one; then all of it is on disk.
-  [[nodiscard]] Result<Heads> finish(const RestoreRequest& request,
-                                     const std::vector<AuxRow>& erasures) {
-    // An entity must also stay private in a swarm that is newer than the snapshot.
-    for (const AuxRow& row : erasures)
-      if (std::ranges::count(swarms_, row.swarm, &SwarmRow::swarm) == 0)
-        swarms_.emplace_back().swarm = row.swarm;
+  [[nodiscard]] Result<Heads> finish(const RestoreRequest& request, const LaterErasures& erasures) {
+    for (const auto& [id, swarm] : erasures.new_swarms) swarms_.push_back(swarm);
     begin_epoch(store_, swarms_, request.epoch);
     if (request.bump_wall_millis) {
       bump_revisions(store_, swarms_, *request.bump_wall_millis);
@@ -108,7 +103,7 @@ class RowImport {
       rows.emplace_back(swarm);
       if (!swarm.deleted) heads.heads[swarm.swarm] = swarm.head;
     }
-    rows.insert(rows.end(), erasures.begin(), erasures.end());
+    rows.insert(rows.end(), erasures.rows.begin(), erasures.rows.end());
     add_rows(database_, rows, batch_);
     if (Status written = write(); !written) return std::unexpected(written.error());
     if (Status synced = database_.flush(); !synced) return std::unexpected(synced.error());

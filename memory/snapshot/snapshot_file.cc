@@ -45,13 +45,8 @@ bool same_file(int fd, const std::string& file) {
 }
 
 Status write_snapshot_bytes(int fd, const std::string& file, std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t count = ::write(fd, bytes.data(), bytes.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return file_error(file, "cannot be written", errno);
-    bytes.remove_prefix(static_cast<std::size_t>(count));
-  }
-  return {};
+  const int error = write_fully(fd, bytes);
+  return error == 0 ? Status() : file_error(file, "cannot be written", error);
 }
 
 }  // namespace

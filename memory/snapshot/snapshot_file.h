@@ -9,6 +9,7 @@
 // What is left of a writer that was killed is taken over by the next one.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -86,10 +87,16 @@ class SnapshotInput {
   std::unique_ptr<SnapshotDecryption> bytes_;  // of the present reading
 };
 
+// What a restore adds to its snapshot; see erasures.h.
+struct LaterErasures {
+  std::vector<AuxRow> rows;
+  std::map<SwarmId, SwarmRow> new_swarms;  // those of the rows that the snapshot lacks
+};
+
 struct CheckedSnapshot {
   SnapshotSummary summary;
   RowAudit audit;
-  std::vector<AuxRow> erasures{};  // that a restore adds; see erasures.h
+  LaterErasures erasures{};
 
   // Without those that were deleted or have moved away.
   [[nodiscard]] std::size_t live_swarms() const;

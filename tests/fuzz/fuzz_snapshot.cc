@@ -174,7 +174,8 @@ Seeds seeds() {
 
 void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view log(reinterpret_cast<const char*>(data), size);
-  (void)later_erasures(std::string(log) + '\n' + to_base64(log), RowAudit(), {});
+  CheckedSnapshot empty;
+  (void)add_later_erasures(std::string(log) + '\n' + to_base64(log), {}, empty);
   Input input(data, size);
   switch (input.below(4)) {
     case 0:

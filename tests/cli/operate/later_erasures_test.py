@@ -1,6 +1,7 @@
 """A restore from the snapshot directory keeps the purges and privacy settings that came later."""
 
 import base64
+import fcntl
 import os
 import shutil
 import unittest
@@ -53,6 +54,31 @@ class LaterErasures(program.Case):
         self.put("a")
         self.serve_saving("second")
         self.assertEqual(self.keys(), ["a"])
+
+    def test_an_acknowledged_purge_survives_the_loss_of_the_data_directory(self) -> None:
+        self.server = self.serve("--data", "first")
+        self.put("a", "b", "c")
+        snapshot = self.serve_saving("first")
+        for count, key in enumerate("ab", 1):
+            self.out("state", "rm", key, "--purge")
+            logs = snapshot.parent.glob("erasures-*")
+            self.assertEqual(sum(len(log.read_text().split()) for log in logs), count)
+        self.server.end()
+        self.out("snapshot", "restore", snapshot, "--store", "second")
+        self.server = self.serve("--data", "second")
+        self.assertEqual(self.keys(), ["c"])
+
+    def test_purges_go_on_while_the_backup_disk_hangs(self) -> None:
+        self.server = self.serve("--data", "first")
+        self.put("a", "b", "c")
+        snapshot = self.serve_saving("first")
+        self.out("state", "rm", "a", "--purge")
+        with open(next(snapshot.parent.glob("erasures-*"))) as log:
+            fcntl.flock(log, fcntl.LOCK_EX)
+            self.out("state", "rm", "b", "--purge")
+            self.out("state", "rm", "c", "--purge")
+        self.serve_restored(snapshot, "second")
+        self.assertEqual(self.keys(), [])
 
     def test_a_purge_removes_a_task_that_was_still_running(self) -> None:
         self.server = self.serve("--data", "first")
