@@ -109,6 +109,7 @@ class Session:
         self.native = _native.Agent(to_json(options))
         self.link = Reply(state="joining")
         self.caught_up = False
+        self.on_connected: Callable[[], object] | None = None  # pump() calls it once
         self.closed = False
         self.closing = False  # transfers stop at their next chunk
         self.forked = False
@@ -375,6 +376,9 @@ class Session:
             if not event["kept"]:
                 log.warning("%s closed with %d unacknowledged writes; %s", self.id,
                             event["outbox"], self._why_not_kept)
+        if (on_connected := self.on_connected) and self.connected:
+            self.on_connected = None
+            on_connected()
         for listener in self._listeners.copy():
             listener.on_event(event)
             if self.closed or self.failure:

@@ -304,11 +304,14 @@ class Agent(AgentBase[Reply]):
 
     def _start(self) -> None:
         self.nowait: FileOperations[ReplyFuture[Reply]] = NoWait(self._session)
+        connected = threading.Event()
+        self._session.on_connected = connected.set
         self._pump_thread = self._spawn(self._pump)
         since = time.monotonic()
         try:
             while self._still_joining(time.monotonic() - since):
-                time.sleep(0.002)
+                connected.wait(0.002)
+                connected.clear()
         except BaseException:
             self.close()
             raise

@@ -47,15 +47,21 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
     async def connect(self) -> Self:
         """Waits until the replica has caught up. `async with` calls it."""
-        self._attach()
+        loop, connected = self._attach(), asyncio.Event()
+        self._session.on_connected = partial(loop.call_soon_threadsafe, connected.set)
         since = time.monotonic()
         try:
             while self._still_joining(time.monotonic() - since):
-                await asyncio.sleep(0.002)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(0.002):
+                        await connected.wait()
+                connected.clear()
                 self._session.pump()
         except BaseException:
             await self.close()
             raise
+        finally:
+            self._session.on_connected = None
         return self
 
     async def close(self) -> None:
