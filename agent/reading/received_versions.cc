@@ -57,8 +57,12 @@ bool ReceivedVersions::tracks(const Key& key) const {
 ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
                                                        bool absent, const RecordPtr& record,
                                                        Revision read_as, const Path& field) {
-  const RecordPtr collection =
+  RecordPtr collection =
       record && record->live() && is_collection(*record->value) ? record : nullptr;
+  // The application also knows its own pending changes of a document.
+  if (register_in(collection.get()) != nullptr && view_.has_pending_write(key) &&
+      record == view_.replica().find(key))
+    collection = view_.find(key);
   Received now{.seen = seen,
                .version = record ? record->version : Revision(),
                .read_at = seen.revision,

@@ -362,6 +362,7 @@ void History::check_effect(const RecordRow& row, const Record* before) {
     StampTruth::check_winner(what, row.key, *entry, record, *before, found_);
     check_untouched(row, *before, *deed, *entry);
   }
+  if (std::holds_alternative<PatchOp>(entry->op)) return;  // DocumentPatcher checks the result
   const auto* put = std::get_if<PutOp>(&entry->op);
   if (put != nullptr && put->type == ValueType::kRegister) {
     // A vote is kept in one form, and looked at by itself.

@@ -32,7 +32,7 @@ inline constexpr std::string_view kCheckers[] = {
     "decisions", "tasks", "order", "stamps", "links", "limits", "linear", "stored", "values",
     // apps/applications.h
     "intervals", "trees", "presence", "realtime", "call_order", "own_writes", "causal",
-    "follows_reads", "holders"};
+    "follows_reads", "holders", "patches"};
 
 // The name of one of them: another one does not compile, so no checker can be forgotten in the list
 // from which the planted bugs are asked for.

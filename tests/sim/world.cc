@@ -473,10 +473,13 @@ RequestId World::command(std::size_t n, Command command) {
   if (auto* write = get_if<WriteCommand>(&command))
     truth_.ledger.write(node.id, node.machine->life(), request, write->entries);
   if (auto* update = get_if<UpdateCommand>(&command))
-    update->make = [this, &node, request, life = node.machine->life(),
+    update->make = [this, &node, request, life = node.machine->life(), patch = update->patch,
                     make = std::move(update->make)](const Record* standing) {
       Result<std::vector<Entry>> entries = make(standing);
-      if (entries) truth_.ledger.write(node.id, life, request, *entries);
+      if (!entries) return entries;
+      Deed& deed = truth_.ledger.write(node.id, life, request, *entries);
+      // The agent sends the patch in place of the put that it gets here.
+      if (!patch.empty()) deed.entries.front() = {deed.entries.front().key, {}, PatchOp{patch}, {}};
       return entries;
     };
   node.stirred = true;

@@ -1,6 +1,7 @@
 """Patches, field operations and writes with a base obey the key's policy, and report each loss."""
 
 import json
+import signal
 import time
 
 import program
@@ -18,7 +19,7 @@ class WritesCase(program.Case):
 
     def setUp(self):
         super().setUp()
-        self.serve(config=POLICIES)
+        self.coordinator = self.serve(config=POLICIES)
 
     def put(self, key, value, *options):
         return int(self.out("state", "put", key, json.dumps(value), "--type", "json", *options,
@@ -137,6 +138,20 @@ class ConnectedPatches(WritesCase):
         self.assertEqual(agent.ask(op="rmfield", key="keep", field="a")["code"], "conflict")
         self.assertEqual(agent.ask(op="get", key="keep")["value"], {"a": 9, "b": 2, "c": 2})
         self.assertTrue(agent.ask(**patch("keep", {"a": 1}))["ok"])
+
+    def test_a_read_has_received_the_own_pending_changes_too(self):
+        agent = self.attached_agent("ada")
+        agent.ask(op="get", key="keep", at_least=self.put("keep", {"a": 0}))
+        for own, other, ok in (1, {"b": 1}, True), (3, {"a": 2}, False):
+            self.coordinator.signal(signal.SIGSTOP)
+            agent.send({**patch("keep", {"a": own}), "id": own})
+            self.assertEqual(agent.ask(op="get", key="keep")["value"]["a"], own)
+            self.coordinator.signal(signal.SIGCONT)
+            agent.wait_for("settled", id=own)
+            self.edit("keep", other)
+            agent.ask(op="get", key="clock", at_least=self.put("clock", 0))
+            self.assertEqual(agent.ask(**patch("keep", {"a": own + 1}))["ok"], ok)
+        self.assertEqual(self.value("keep"), {"a": 2, "b": 1})
 
     def test_a_position_refers_to_the_received_array(self):
         agent = self.attached_agent("ada")

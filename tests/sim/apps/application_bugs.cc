@@ -86,6 +86,8 @@ std::vector<PlantedBug> planted_application_bugs() {
       falsify<ReadDone>("a read after a reply is stale", "causal", read_from_the_start),
       falsify<ReadDone>("a read misses an acknowledged write", "own_writes", read_from_the_start),
       falsify<ReadDone>("a read hides the current value", "follows_reads", read_from_the_start),
+      falsify<WriteSettled>("a patch is refused for another's field", "patches",
+                            [](WriteSettled& settled) { settled.outcome.code = Code::kConflict; }),
       falsify<ClaimDone>("a refused take is reported as granted", "holders", grant_every_take),
       falsify<ClaimDone>("a released token is granted again", "call_order", repeat_first_token()),
   };

@@ -19,6 +19,7 @@ void add_applications(World& world) {
   world.add_checker(make_locked_counter(world));
   world.add_checker(make_own_write_reader(world));
   world.add_checker(make_document_editor(world));
+  world.add_checker(make_document_patcher(world));
 }
 
 }  // namespace waggle::sim
