@@ -59,10 +59,7 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                                                        Revision read_as, const Path& field) {
   RecordPtr collection =
       record && record->live() && is_collection(*record->value) ? record : nullptr;
-  // The application also knows its own pending changes of a document.
-  if (register_in(collection.get()) != nullptr && view_.has_pending_write(key) &&
-      record == view_.replica().find(key))
-    collection = view_.find(key);
+  if (register_in(collection.get()) != nullptr) collection = with_own_edits(key, collection);
   Received now{.seen = seen,
                .version = record ? record->version : Revision(),
                .read_at = seen.revision,
@@ -395,6 +392,7 @@ void ReceivedVersions::on_rolled_back(Revision head) {
     listing.replaced.clear();
   }
   own_commits_.clear();
+  for (OwnEdit& edit : own_edits_) edit.at = {};
   tree_changes_received_ = {};
 }
 
@@ -407,6 +405,8 @@ void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied
   }
   const Revision end = link_.end_of(held_epoch_);
   own_commits_.erase(own_commits_.upper_bound(end), own_commits_.end());
+  for (OwnEdit& edit : own_edits_)
+    if (edit.at > end) edit.at = {};
   tree_changes_received_ = std::min(tree_changes_received_, end);
 }
 

@@ -140,6 +140,13 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     // Only in the newest listing: the keys that it has shown to be gone.
     std::vector<std::pair<Key, Received>> replaced = {};
   };
+  // A committed change of a part of a document.
+  struct OwnEdit {
+    Key key;
+    Revision at;  // 0 once a restore may have undone it
+    Op op;
+    std::size_t bytes;
+  };
   struct KeyHash {
     std::size_t operator()(const Key& key) const { return std::hash<std::string>()(key.value()); }
   };
@@ -163,6 +170,9 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void note_overlay(const Key& key, Received& received) const;
   void note_overwrite(const Entry& entry, const Outcome& outcome, Received& received);
   static void note_commit(const Entry& entry, Revision at, Received& received);
+  void keep_edit(const Mutation& mutation, const Entry& entry, Revision at);
+  // The application knows a version of a document together with its own later changes.
+  [[nodiscard]] RecordPtr with_own_edits(const Key& key, const RecordPtr& version) const;
   // `replacement` maps each received document to the new one, or to null. With `creates` it is also
   // called where there is none.
   void replace_document(const Key& key, bool creates, const auto& replacement);
@@ -185,6 +195,9 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   std::unordered_map<Key, Received, KeyHash> keys_;
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent
+  // The most recent, oldest first. A remote application confirms a read after its later writes.
+  std::deque<OwnEdit> own_edits_;
+  std::size_t own_edit_bytes_ = 0;
   Revision tree_changes_received_;
   Epoch held_epoch_;  // of the replica when the session began
   KeptValues values_;

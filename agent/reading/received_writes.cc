@@ -11,6 +11,7 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr std::size_t kOwnCommitsKept = 4'096;
+constexpr std::size_t kOwnEditBytesKept = std::size_t{64} << 10;
 constexpr std::size_t kFieldsKept = 256;
 
 // If the write is based on the read of one field, marks the states that are older than that read.
@@ -70,6 +71,8 @@ bool ReceivedVersions::filter(Delivery& delivery) {
   const Outcome& outcome = settled->outcome;
   const bool lost = outcome.final() && outcome.code != Code::kCommitted;
   for (const Entry& entry : write->mutation.entries) {
+    if (step_.options().remote_application && write->committed && outcome.changed)
+      keep_edit(write->mutation, entry, outcome.revision);
     const auto found = keys_.find(entry.key);
     if (found == keys_.end()) continue;
     Received& received = found->second;
@@ -170,6 +173,31 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
   }
   set_last_put(received, {mutation.incarnation, mutation.seq});
   received.generation = generation_;
+}
+
+void ReceivedVersions::keep_edit(const Mutation& mutation, const Entry& entry, Revision at) {
+  if (!std::holds_alternative<PatchOp>(entry.op) && field_path(entry.op).empty()) return;
+  const std::size_t bytes = sizeof(OwnEdit) + wire_size(mutation);
+  if (bytes > kOwnEditBytesKept) return;
+  own_edits_.push_back({entry.key, at, entry.op, bytes});
+  for (own_edit_bytes_ += bytes; own_edit_bytes_ > kOwnEditBytesKept; own_edits_.pop_front())
+    own_edit_bytes_ -= own_edits_.front().bytes;
+}
+
+RecordPtr ReceivedVersions::with_own_edits(const Key& key, const RecordPtr& version) const {
+  if (version == view_.replica().find(key))
+    return view_.has_pending_write(key) ? view_.find(key) : version;
+  std::vector<const Op*> later;
+  for (const OwnEdit& edit : own_edits_)
+    if (edit.at > version->version && edit.key == key) later.push_back(&edit.op);
+  for (const Pending* write : view_.outbox().overlay(key))
+    if (!write->answered) later.push_back(&write->entry_of(key)->op);
+  if (later.empty()) return version;
+  const Author author{step_.options().agent, {}, {}, {}, version->version, {}};
+  auto edited = std::make_shared<Record>(*version);
+  for (const Op* op : later)
+    edited->value = apply_locally(*op, std::move(edited->value), author, 0);
+  return edited;
 }
 
 void ReceivedVersions::replace_document(const Key& key, bool creates, const auto& replacement) {
