@@ -23,8 +23,12 @@ std::optional<OfferOutcome> OfferResults::outcome_of(const Settlement::Named& na
   if (!entry->is_offer()) return std::nullopt;
   if (const auto tracked = std::ranges::lower_bound(named.tracked, index, {}, &TrackedOffer::index);
       tracked != named.tracked.end() && tracked->index == index && tracked->abstains &&
-      !entry->stamped_by_round)
+      !entry->stamped_by_round) {
+    // Its author may have superseded it since the answer.
+    const auto* spent = swarm_.spent_offers.last(round_.process_of(member), named.key);
+    if (spent != nullptr && spent->covers(entry->answer->offer.id())) return std::nullopt;
     return compare_offer(*entry->answer, record);
+  }
   if (!named.decided) return std::nullopt;
   const Offer& offer = entry->answer->offer;
   const auto is_in = [index](const auto& indexes) {
