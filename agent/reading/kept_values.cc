@@ -39,7 +39,8 @@ void KeptValues::sweep(Instant now) {
     const RecordPtr held = replica_.find(key);
     if (held && held->version == kept.record->version) {
       kept.current_at = now;
-    } else if ((!held && covers_(key)) || now - kept.current_at > kReplacedKeptFor) {
+    } else if ((!held && covers_(key) && kept.record->version) ||
+               now - kept.current_at > kReplacedKeptFor) {
       values_.erase(value);
     } else {
       bytes += kept.bytes;

@@ -3,7 +3,7 @@
 // Keeps the sets, maps and documents that the application has received, so that a removal or patch
 // can be compared with them. A value that the replica still has costs nothing. One that has been
 // replaced, or is outside the subscriptions, is kept within limits of bytes and age. One whose key
-// is gone is dropped.
+// is gone is dropped, unless own writes have made it.
 
 #include <cstddef>
 #include <functional>

@@ -127,7 +127,9 @@ Basis ReceivedVersions::view_basis(const Key& key) const {
 const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) const {
   if (const auto found = keys_.find(entry.key); found != keys_.end())
     return found->second.base_of(field_path(entry.op), is_condition(entry));
-  if (!overwrites(entry.op) && !is_edit(entry.op) && !is_condition(entry)) return nullptr;
+  if (!overwrites(entry.op) && !is_edit(entry.op) && !is_condition(entry) &&
+      !std::holds_alternative<PatchOp>(entry.op))
+    return nullptr;
   const auto listing = std::ranges::find_if(
       listings_, [&](const Listing& one) { return one.range.covers(entry.key); });
   return listing != listings_.end() ? &listing->absence : nullptr;
@@ -176,9 +178,8 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
 
 RecordPtr ReceivedVersions::received_document(const Entry& entry) const {
   const Received* const received = tracks(entry.key) ? find(entry) : nullptr;
-  RecordPtr document = received != nullptr ? received->collection.lock() : nullptr;
-  return register_in(document.get()) != nullptr && received_basis(entry).behind ? document
-                                                                                : nullptr;
+  RecordPtr document = received != nullptr ? received->document_for(entry.op) : nullptr;
+  return document && received_basis(entry).behind ? document : nullptr;
 }
 
 KnownVersion ReceivedVersions::known_version(const Key& key) const {

@@ -68,4 +68,13 @@ void ReceivedState::keep_whole() {
   before = nullptr;
 }
 
+RecordPtr ReceivedState::document_for(const Op& op) const {
+  if (RecordPtr kept = collection.lock(); register_in(kept.get()) != nullptr) return kept;
+  if (!absent || version > seen.revision || last_put.seq || !std::holds_alternative<PatchOp>(op))
+    return nullptr;
+  auto empty = std::make_shared<Record>();
+  empty->value = Register{ContentType::kJson, "{}"};
+  return empty;
+}
+
 }  // namespace waggle::agent_core

@@ -58,6 +58,8 @@ struct ReceivedState {
   // if there is none.
   [[nodiscard]] const ReceivedState* base_of(const std::vector<std::string>& path,
                                              bool is_condition) const;
+  // The JSON to which the operation refers, or null. For a patch, an absent key is an empty object.
+  [[nodiscard]] RecordPtr document_for(const Op& op) const;
   // Keeps only the state that a write of the whole value refers to.
   void keep_whole();
 };

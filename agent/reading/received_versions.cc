@@ -59,7 +59,8 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                                                        Revision read_as, const Path& field) {
   RecordPtr collection =
       record && record->live() && is_collection(*record->value) ? record : nullptr;
-  if (register_in(collection.get()) != nullptr) collection = with_own_edits(key, collection);
+  if (absent || register_in(collection.get()) != nullptr)
+    collection = with_own_edits(key, collection);
   Received now{.seen = seen,
                .version = record ? record->version : Revision(),
                .read_at = seen.revision,

@@ -175,7 +175,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] RecordPtr with_own_edits(const Key& key, const RecordPtr& version) const;
   // `replacement` maps each received document to the new one, or to null. With `creates` it is also
   // called where there is none.
-  void replace_document(const Key& key, bool creates, const auto& replacement);
+  void replace_document(const Key& key, const Op& op, bool creates, const auto& replacement);
   static void mark_derived(Received& received, const OwnThrough& write);
   void apply_note(ReceivedNote note, Revision at);
   void note_listing(const Listed& range);

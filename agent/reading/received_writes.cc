@@ -153,7 +153,7 @@ void ReceivedVersions::on_own_commit(Revision revision) {
 void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) {
   if (!mutation.context.epoch || !tracks(entry.key)) return;
   // Later positions count this edit on top of the absence that a listing has shown.
-  if (is_edit(entry.op)) (void)state_of(entry.key);
+  if (is_edit(entry.op) || std::holds_alternative<PatchOp>(entry.op)) (void)state_of(entry.key);
   if (!overwrites(entry.op)) {
     const auto known = entry.base.online ? keys_.find(entry.key) : keys_.end();
     if (known != keys_.end())
@@ -185,8 +185,11 @@ void ReceivedVersions::keep_edit(const Mutation& mutation, const Entry& entry, R
 }
 
 RecordPtr ReceivedVersions::with_own_edits(const Key& key, const RecordPtr& version) const {
-  if (version == view_.replica().find(key))
-    return view_.has_pending_write(key) ? view_.find(key) : version;
+  if (version == view_.replica().find(key) && view_.has_pending_write(key)) {
+    const RecordPtr shown = view_.find(key);
+    return register_in(shown.get()) != nullptr ? shown : nullptr;
+  }
+  if (!version) return nullptr;
   std::vector<const Op*> later;
   for (const OwnEdit& edit : own_edits_)
     if (edit.at > version->version && edit.key == key) later.push_back(&edit.op);
@@ -200,12 +203,13 @@ RecordPtr ReceivedVersions::with_own_edits(const Key& key, const RecordPtr& vers
   return edited;
 }
 
-void ReceivedVersions::replace_document(const Key& key, bool creates, const auto& replacement) {
+void ReceivedVersions::replace_document(const Key& key, const Op& op, bool creates,
+                                        const auto& replacement) {
   const auto found = keys_.find(key);
   if (found == keys_.end()) return;
   for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
-    const RecordPtr document = state->collection.lock();
-    if (register_in(document.get()) == nullptr && !creates) continue;
+    const RecordPtr document = state->document_for(op);
+    if (!document && !creates) continue;
     const RecordPtr replaced = replacement(document);
     state->collection = replaced;
     values_.keep(key, replaced, step_.now(), !state->field.empty());
@@ -219,7 +223,7 @@ void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entr
   const bool has_positions = put != nullptr && overwrites(entry.op) &&
                              put->content == ContentType::kJson &&
                              mutation.kind != MutationKind::kComputed && put->bytes.contains('[');
-  replace_document(entry.key, has_positions, [&](const RecordPtr& document) -> RecordPtr {
+  replace_document(entry.key, entry.op, has_positions, [&](const RecordPtr& document) -> RecordPtr {
     if (!has_positions && overwrites(entry.op)) return nullptr;
     auto edited = std::make_shared<Record>();
     edited->value = apply_locally(entry.op, has_positions ? std::nullopt : document->value,
@@ -229,7 +233,7 @@ void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entr
 }
 
 void ReceivedVersions::forget_document(const Key& key) {
-  replace_document(key, false, [](const RecordPtr&) { return nullptr; });
+  replace_document(key, DeleteOp{}, false, [](const RecordPtr&) { return nullptr; });
 }
 
 void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,
