@@ -16,11 +16,14 @@ constexpr std::size_t kKeys = 16;        // that are remembered
 }  // namespace
 
 Author own_author(const AgentId& agent, const Mutation& write, const Entry& entry) {
+  // It commits only if nothing is concurrent, so it must not lose to a field's later timestamp.
+  const bool replaces_all = write.kind == MutationKind::kComputed &&
+                            !std::holds_alternative<std::monostate>(entry.expect);
   return {agent,
           write.incarnation,
           write.seq,
           write.hlc,
-          revision_seen(write, entry),
+          replaces_all ? kSeenEverything : revision_seen(write, entry),
           write.context.own_through,
           write.kind == MutationKind::kAppend};
 }

@@ -14,7 +14,7 @@
 
 namespace waggle {
 
-// The author of one entry of the agent's own write.
+// The author of one entry of the agent's own write, for showing its effect.
 [[nodiscard]] Author own_author(const AgentId& agent, const Mutation& write, const Entry& entry);
 
 class OwnView {

@@ -61,11 +61,12 @@ RecordPtr View::find(const Key& key) const {
   return durable ? durable : ephemeral_.find(key);
 }
 
-RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes) const {
+RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes,
+                     const Pending* also) const {
   std::vector<const Mutation*> mutations;
   mutations.reserve(writes.size());
   for (const Pending* pending : writes)
-    if (!in_replica(*pending, key)) mutations.push_back(&pending->mutation);
+    if (pending == also || !in_replica(*pending, key)) mutations.push_back(&pending->mutation);
   // Only the coordinator can apply a write to a task that exists, so just a new task is shown.
   if (is_task_key(key.value())) {
     if (RecordPtr committed = replica().find(key)) return committed;

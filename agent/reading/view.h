@@ -33,8 +33,9 @@ class View {
   [[nodiscard]] RecordPtr find(const Key& key) const;
   // The live keys of the scan, in ascending order even if it is reversed.
   [[nodiscard]] std::vector<Change> list(const KeyScan& scan) const;
-  // The committed record with these writes applied.
-  [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes) const;
+  // The committed record with those of the writes that it does not reflect, and with `also`.
+  [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes,
+                               const Pending* also = nullptr) const;
   // The pending put or delete that hides newer commits of the key from the view, or null.
   [[nodiscard]] const Pending* hiding_write(const Key& key) const;
   [[nodiscard]] bool has_pending_write(const Key& key) const;

@@ -136,6 +136,7 @@ bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool 
   if (pending == nullptr || pending->answered) return false;
   Line& line = lines_[incarnation];
   pending->answered = true;
+  newest_answered_ = std::max(newest_answered_, place_of(*pending));
   pending->committed = committed;
   // Another subscription may have named a later revision, which a refused write must not wait for.
   const Revision known = pending->decided_at.value_or(decided_at);
@@ -365,6 +366,15 @@ std::vector<Pending*> Outbox::writes_of(const Key& key) {
     if (at == writes.end() || *at != &write) writes.insert(at, &write);
   }
   return writes;
+}
+
+const Pending* Outbox::in_doubt(const Key& key) const {
+  if (by_key_.contains(key)) return nullptr;
+  // Outcomes can arrive out of order, and an answered write to the key may be gone already.
+  for (auto p = unanswered_.upper_bound(left_view_);
+       p != unanswered_.begin() && *--p > newest_answered_;)
+    if (const Pending& write = pending_.at(*p); write.entry_of(key) != nullptr) return &write;
+  return nullptr;
 }
 
 OwnThrough Outbox::left_view() const {

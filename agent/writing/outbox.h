@@ -37,9 +37,15 @@ using Remake = std::shared_ptr<const std::function<Result<std::vector<Entry>>(co
 struct AppliedPatch {
   std::vector<std::uint64_t> targets;  // see BaseDetails
   bool is_list = false;
-  // The write's first timestamp and base, once it has been repeated.
+  // The write's first timestamp and base, once it has been applied to a newer value.
   Hlc made_at = {};
   Revision made_on = {};
+
+  void note_origin(Hlc at, Revision on) {
+    if (made_at != Hlc{}) return;
+    made_at = at;
+    made_on = on;
+  }
 };
 
 struct Pending {
@@ -179,6 +185,8 @@ class Outbox {
   [[nodiscard]] std::vector<const Pending*> hoped_for(const Key& key) const;
   // The writes to a key that have no result, or that the replica does not reflect yet, in order.
   [[nodiscard]] std::vector<Pending*> writes_of(const Key& key);
+  // The newest of those if it has left the view although its outcome is unknown, or else null.
+  [[nodiscard]] const Pending* in_doubt(const Key& key) const;
   // True if one of those may delete the key or a field of it.
   [[nodiscard]] bool has_removal(const Key& key) const { return removals_.contains(key); }
   // The newest write that has left the view although its outcome is unknown. Seq 0: there is none.
@@ -225,6 +233,7 @@ class Outbox {
   std::multimap<Revision, OutboxRow> kept_rows_;  // the deletion of each, by its commit
   std::vector<Place> newly_reflected_;            // see update_rows()
   Place left_view_;
+  Place newest_answered_;
   bool stores_rows_;
   std::uint64_t next_order_ = 1;
   std::size_t bytes_ = 0;

@@ -365,13 +365,17 @@ bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& stat
     if (PatchTargets(patch, actual).misses_position(believed.hashes())) return false;
   }
   Result<Entry> patched = patch_again(write, entry, state.replay->actual());
-  const bool contested = patched && overtaken && is_contested(write, *patched, actual);
+  if (outdated) write.applied.note_origin(write.mutation.hlc, revision_seen(write.mutation, entry));
+  // Without the text of a sealed list of operations, each of its targets may be a position.
+  const bool is_sealed_list = write.applied.is_list && intent.patch.empty();
+  const bool contested =
+      patched && (overtaken || outdated || is_sealed_list) && is_contested(write, *patched, actual);
   if (contested && (write.applied.is_list || patch_form_of(intent.patch) == PatchForm::kList))
     patched = failed(Code::kConflict,
                      fmt::format("another writer has changed the same part of '{}' since this "
                                  "patch was made; read it and write again",
                                  entry.key.value()));
-  if (!patched && overtaken) write.withdrawn_for = patched.error();
+  if (!patched && (overtaken || outdated)) write.withdrawn_for = patched.error();
   if (!patched) return false;
   entry.op = std::move(patched->op);
   if (lost_condition) entry.expect = intent.expected_unchanged ? ExpectUnchanged{} : Expect();
@@ -418,10 +422,7 @@ void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
     Pending& copy = outbox_.add(std::move(again), old->request, true, step_.rows(), intent);
     copy.remake = old->remake;
     copy.applied = old->applied;
-    if (copy.applied.made_at == Hlc{}) {
-      copy.applied.made_at = old->mutation.hlc;
-      copy.applied.made_on = seen;
-    }
+    copy.applied.note_origin(old->mutation.hlc, seen);
     copy.call = old->call;
     copy.stale_token = old->stale_token;
     copy.rebuilds = old->rebuilds;

@@ -75,7 +75,11 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   if (!remote) before = view.outbox().hoped_for(key);
   std::erase_if(before, [](const Pending* one) { return one->answered && !one->committed; });
   if (command.shows_value) received.note_read(key);
-  const RecordPtr current = remote ? command.fetched : view.with(key, before);
+  // The replica may have passed a patch that was overtaken, and that is about to be repeated.
+  const Pending* in_doubt = command.retry && !remote ? view.outbox().in_doubt(key) : nullptr;
+  if (in_doubt != nullptr && (!in_doubt->remake || in_doubt->void_write())) in_doubt = nullptr;
+  if (in_doubt != nullptr) before = {in_doubt};
+  const RecordPtr current = remote ? command.fetched : view.with(key, before, in_doubt);
   if (command.shows_value && stub_of(register_in(current.get())))
     return failed(Code::kRejected, kOnlyWholeWrites);
   Result<std::vector<Entry>> entries = command.make(current.get());
@@ -91,7 +95,8 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
         register_in(remote ? current.get() : follower.replica().find(key).get()) != nullptr;
   }
   WriteOptions options = options_for(command, *entries, current.get());
-  const bool speculative = !as_patch && !std::ranges::all_of(before, &Pending::in_view);
+  const bool speculative =
+      !as_patch && (in_doubt != nullptr || !std::ranges::all_of(before, &Pending::in_view));
   for (Entry& entry : *entries) {
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
                          !is_one_of<ExpectVersion, ExpectMine>(entry.expect);

@@ -419,13 +419,14 @@ void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
         continue;
       const RecordPtr held = follower_.replica().find(entry.key);
       const Author author = own_author(step_.options().agent, mutation, entry);
-      const bool undone = held && held->version > end &&
-                          (author.seen > end ||
-                           (author.own(held->writer) && !is_unanswered(held->writer, outbox_)));
+      const Revision seen = revision_seen(mutation, entry);
+      const bool undone =
+          held && held->version > end &&
+          (seen > end || (author.own(held->writer) && !is_unanswered(held->writer, outbox_)));
       if (!undone && !lost_own_writes.contains(entry.key)) continue;
       if (std::holds_alternative<std::monostate>(entry.expect))
         entry.seen = kSeenEverything;
-      else if (author.seen <= end && end != kSeenEverything)
+      else if (seen <= end && end != kSeenEverything)
         entry.seen = end.next();
       entry.expect = ExpectUnchanged{};
       changed = true;

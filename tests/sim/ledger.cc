@@ -34,8 +34,11 @@ void Ledger::stored(const AgentId& agent, const Mutation& mutation) {
     return;
   }
   Deed* const deed = find(id);
-  by_writer_[{agent, mutation.incarnation, mutation.seq}] = deed;
-  if (deed == nullptr) return;
+  const Writer writer{agent, mutation.incarnation, mutation.seq};
+  const bool is_new = by_writer_.insert_or_assign(writer, deed).second;
+  if (deed == nullptr || deed->repeated.contains(writer)) return;
+  if (is_new && deed->mutation && std::holds_alternative<PatchOp>(deed->entries.front().op))
+    deed->repeated.insert({agent, deed->mutation->incarnation, deed->mutation->seq});
   deed->earliest = deed->mutation ? std::min(deed->earliest, mutation.hlc) : mutation.hlc;
   deed->mutation = mutation;
 }

@@ -32,6 +32,7 @@ struct Deed {
   RequestId request;       // of that life
   std::vector<Entry> entries;
   std::optional<Mutation> mutation;  // as it was last stored
+  std::set<Writer> repeated;         // the earlier numbers of a patch that its agent queued again
   std::set<Key> blind;               // the keys that its last sending wrote blindly
   Hlc earliest;                      // of the stamps that it had
   bool queued = false;               // the application was told so

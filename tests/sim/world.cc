@@ -474,11 +474,12 @@ RequestId World::command(std::size_t n, Command command) {
     truth_.ledger.write(node.id, node.machine->life(), request, write->entries);
   if (auto* update = get_if<UpdateCommand>(&command))
     update->make = [this, &node, request, life = node.machine->life(), patch = update->patch,
-                    make = std::move(update->make)](const Record* standing) {
+                    make = std::move(update->make),
+                    is_first = std::make_shared<bool>(true)](const Record* standing) {
       Result<std::vector<Entry>> entries = make(standing);
-      if (!entries) return entries;
+      if (!entries || !std::exchange(*is_first, false)) return entries;
       Deed& deed = truth_.ledger.write(node.id, life, request, *entries);
-      // The agent sends the patch in place of the put that it gets here.
+      // The agent sends the patch in place of this put, or makes the put again.
       if (!patch.empty()) deed.entries.front() = {deed.entries.front().key, {}, PatchOp{patch}, {}};
       return entries;
     };

@@ -84,6 +84,15 @@ class OfflinePatches(WritesCase):
             self.assertEqual([one["ok"] for one in self.connect()], [True] * 5, key)
             self.assertEqual(self.value(key), {"a": 2, "b": 2, "c": 9})
 
+    def test_a_patch_behind_a_refused_put_obeys_the_policy(self):
+        self.put("keep", {"speed": 1, "x": 0})
+        self.connect()
+        self.offline({"op": "put", "key": "keep", "value": {"speed": 1, "x": 1}},
+                     patch("keep", {"speed": 2}))
+        self.edit("keep", {"speed": 0})
+        self.assertEqual([one["ok"] for one in self.connect()], [False, False])
+        self.assertEqual(self.value("keep"), {"speed": 0, "x": 0})
+
     def test_a_second_patch_does_not_get_past_the_edit_that_stopped_the_first(self):
         self.put("lww", {"speed": 1})
         self.connect()
@@ -153,6 +162,16 @@ class ConnectedPatches(WritesCase):
             self.assertEqual(agent.ask(**patch("keep", {"a": own + 1}))["ok"], ok)
         self.assertEqual(self.value("keep"), {"a": 2, "b": 1})
 
+    def test_a_patch_refers_to_a_received_absence(self):
+        agent = self.attached_agent("ada")
+        agent.ask(op="get", key="keep")
+        self.put("keep", {"a": 9})
+        agent.ask(op="get", key="clock", at_least=self.put("clock", 0))
+        self.assertEqual(agent.ask(**patch("keep", {"a": 1}))["code"], "conflict")
+        for change in {"b": [1, 2]}, [{"op": "remove", "path": "/b/0"}]:
+            self.assertTrue(agent.ask(**patch("keep", change))["ok"])
+        self.assertEqual(self.value("keep"), {"a": 9, "b": [2]})
+
     def test_a_position_refers_to_the_received_array(self):
         agent = self.attached_agent("ada")
         self.read_and_miss(agent, "lww", {"todo": ["a", "b"]}, {"todo": ["x", "a", "b"]})
@@ -183,6 +202,34 @@ class PatchesOfMapFields(WritesCase):
         self.assertEqual([one["code"] for one in self.connect()], ["conflict", "committed"])
         self.assertEqual(json.loads(self.out("state", "get", "map", "--field", "doc")),
                          {"a": 9, "b": 1})
+
+    def test_a_patch_behind_a_lost_write_of_its_field_does_not_beat_a_later_one(self):
+        self.out("state", "setfield", "map", "doc", '{"speed":1}', "--type", "json")
+        self.connect()
+        self.offline({"op": "setfield", "key": "map", "field": "doc", "value": {"speed": 1, "x": 1}},
+                     {**patch("map", {"speed": 2}), "field": "doc"})
+        self.out("state", "patch", "map", '{"speed":0}', "--field", "doc")
+        self.assertFalse(self.connect()[-1]["ok"])
+        self.assertEqual(json.loads(self.out("state", "get", "map", "--field", "doc")),
+                         {"speed": 0})
+
+
+class SealedPatches(WritesCase):
+    options = ("--group-key", "team")
+
+    def test_a_position_that_counts_on_a_refused_patch_hits_no_other_item(self):
+        self.out("keys", "group", "team", "--for", "*", coordinator=False)
+        agent = self.attached_agent("ada", *self.options)
+        version = self.put("lww", {"todo": ["a", "b"]})
+        agent.ask(op="get", key="lww", at_least=version)
+        self.coordinator.signal(signal.SIGSTOP)
+        agent.send({**patch("lww", [{"op": "add", "path": "/todo/0", "value": "x"}]),
+                    "if_version": version + 9},
+                   {**patch("lww", [{"op": "remove", "path": "/todo/1"}]), "id": 2})
+        agent.wait_for("queued", id=2)
+        self.coordinator.signal(signal.SIGCONT)
+        self.assertFalse(agent.wait_for("settled", id=2)["ok"])
+        self.assertEqual(self.value("lww"), {"todo": ["a", "b"]})
 
 
 class Bases(WritesCase):

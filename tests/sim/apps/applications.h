@@ -39,7 +39,7 @@ inline constexpr const char* kLockPattern = "app/locked/*";
 [[nodiscard]] std::unique_ptr<Checker> make_own_write_reader(World& world);
 // `follows_reads`: a put with if_unchanged never replaces a value that its writer did not receive.
 [[nodiscard]] std::unique_ptr<Checker> make_document_editor(World& world);
-// `patches`: a patch changes only its own target, in order, and others' patches do not refuse it.
+// `patches`: a patch has the effect that its writer counted on, and loses nobody's change.
 [[nodiscard]] std::unique_ptr<Checker> make_document_patcher(World& world);
 
 }  // namespace waggle::sim

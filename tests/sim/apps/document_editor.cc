@@ -85,6 +85,11 @@ class DocumentEditor final : public Application {
     if (read != writer.received.end() && read->second < put->request) return;
     // The process may have died between storing the put and delivering an earlier read.
     if (!writer.open_reads.empty() && *writer.open_reads.begin() < put->request) return;
+    // A restore can bring back the value from which an earlier process derived a queued put.
+    for (const auto& [id, earlier] : processes_)
+      if (truth_.restores > 0 && id.first == put->agent && id.second < put->life &&
+          earlier.received.contains(number_of(replaced)))
+        return;
     truth_.found("follows_reads",
                  fmt::format("{} replaced version {} of {}, which its writer had not received",
                              put->id, replaced->version.value(), document_.value()));
