@@ -46,6 +46,12 @@ def with_own_patches(swarm, key, version, member):
 def as_weighed(swarm, key, offer):
     """An unchanged report keeps its timestamp. A changed one builds on what its agent has seen."""
     note, kind, current = swarm.notes.get((offer.member, key)), kind_of(key), swarm.current(key)
+    seen = max(swarm.last_offered.get((offer.member, key), -1), note.seen if note else -1)
+    if offer.is_unread and kind.strategies[0] == "vector" and seen >= 0 and is_edit(current):
+        # The member has seen the key as of its last offer or report, unless it has put it since.
+        member = swarm.members[offer.member]
+        if current.writer != member.name:
+            return replace(offer, base=Seen(with_own_patches(swarm, key, seen, member)))
     if not offer.is_report or not note:
         return offer
     compares_bases = kind.strategies[0] in ("merge", "vector")

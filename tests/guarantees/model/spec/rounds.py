@@ -73,7 +73,8 @@ def do_offer(swarm, member, call):
     stamp = (call["timestamp"].step, float("inf")) if "timestamp" in call else swarm.now
     member.offers[key] = Offer(member.name, call["value"], stamp, base,
                                key in member.wrote_last, run=member.run,
-                               total=call.get("total", "saved"))
+                               total=call.get("total", "saved"),
+                               is_unread="base" not in call and key not in member.received)
     member.unread.add(key)
     member.edited.discard(key)
     return DONE
@@ -267,6 +268,8 @@ def decide(swarm, call, key, offers):
                                          outvoted_at=swarm.current(key).version)
             continue
         member.offers.pop(key, None)
+        if offer.is_unread and offer not in decision.parked:
+            swarm.last_offered[offer.member, key] = swarm.current(key).version
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
         if offer in usable and key in member.unread and offer not in decision.parked:
             note_taken(swarm, member, key, offer, is_sole_winner=changed and sum(

@@ -21,6 +21,7 @@ class Offer:
     later_writes: tuple = ()  # its author's puts and patches between it and its round
     run: int = 0  # the process that made it
     total: str = "saved"
+    is_unread: bool = False  # its base is the view, as the member has not received the key
     outvoted_at: int = None  # the version that beat it only with the votes of silent members
 
 
@@ -51,7 +52,7 @@ class Decision:
     unused: tuple = ()  # offers
     merged: tuple = ()  # the offers that a parked conflict leaves out
     parked: tuple = ()
-    invalid: tuple = ()  # those of `unused` that break a rule of the key
+    invalid: tuple = ()  # the offers that break a rule of the key, alone or together
     by_silence: bool = False  # the current value needed the votes of members without an offer
 
 
@@ -94,7 +95,7 @@ def decide_unambiguous(key, question, choose):
     invalid = [one for one in question.offers if not decide_among([one])]
     decision = invalid and decide_among([one for one in question.offers if one not in invalid])
     if not decision:
-        return Decision(question.current, ("rejected",))
+        return Decision(question.current, ("rejected",), invalid=tuple(question.offers))
     return replace(decision, unused=(*decision.unused, *invalid), invalid=tuple(invalid))
 
 

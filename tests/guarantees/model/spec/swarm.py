@@ -81,6 +81,7 @@ class Swarm:
     members: dict  # including the client of the commands
     repeated: dict = field(default_factory=dict)  # the last timestamp of a key's unchanged version
     reports: dict = field(default_factory=dict)  # each member's last one that a round has merged
+    last_offered: dict = field(default_factory=dict)  # the version after an unread offer's round
     notes: dict = field(default_factory=dict)  # what rounds made of each member's last report
     parked: set = field(default_factory=set)
     claims: dict = field(default_factory=dict)  # the holder and a unique token, by pattern

@@ -65,6 +65,8 @@ def make_entry(swarm, member, call):
         seen = swarm.choose([view, member.received[key]])
     entry = Entry(call, swarm.now, seen)
     entry.taken = member.taken.get(key, 0) if key in member.unread and "base" not in call else 0
+    if member.remote and entry.taken and swarm.history[key][entry.taken].step == swarm.now[0]:
+        entry.taken = swarm.choose([entry.taken, 0])  # the call was made before that round ended
     if op in OVERWRITES and key in member.unread and "base" not in call:
         entry.taken = max(entry.taken, member.won.get(key, 0))
     entry.recalled = member.earlier is not None and key not in member.received
@@ -296,7 +298,9 @@ def judge(swarm, member, entry, alone):
         value = apply(entry, current.value, current.version + 1, seen.includes, swarm.choose)
         if op in EDITS:
             check_edit(swarm, member, entry, current)
-        if op in ("remove", "off", "rmfield") and value == current.value and value != apply(
+        # The writer's own addition may be gone while a concurrent one keeps the flag on.
+        is_kept = value == current.value or (op == "off" and value and swarm.choose([False, True]))
+        if op in ("remove", "off", "rmfield") and is_kept and value != apply(
                 entry, current.value, current.version + 1, lambda version: True, swarm.choose):
             raise Refused("conflict", conflict="concurrent_update")
         if is_plain_patch(call) and concurrent and current.value not in (None, value):
