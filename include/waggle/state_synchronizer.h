@@ -197,7 +197,7 @@ class StateSynchronizer {
   StateSynchronizer& operator=(const StateSynchronizer&) = delete;
 
   // Reads the authorized keys again at once, which otherwise happens within two seconds of a
-  // change. The sessions of removed keys end. If the file cannot be loaded, nothing changes.
+  // change. The sessions of removed keys end. An invalid line is a failure, but the others apply.
   Expected<void> reload_keys();
   // Where agents dial, with the port that was taken.
   [[nodiscard]] std::string endpoint() const;
