@@ -10,7 +10,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from langgraph_setup import Child, coordinator, installed, node_command, started
+from langgraph_setup import Child, coordinator, installed, started
 from postgres import Postgres
 
 STEPS = 121  # of transcript.mjs
@@ -114,7 +114,7 @@ def main() -> None:
     if options.only_chats:
         return
     project = Path(str(installed(build, "typescript")))
-    script = node_command(project / "transcript.mjs")
+    script: list[str | Path] = ["node", project / "transcript.mjs"]
     with contextlib.ExitStack() as stack:
         data = Path(stack.enter_context(tempfile.TemporaryDirectory()), "store")
         waggle, ready = stack.enter_context(coordinator(build, data))
@@ -134,7 +134,7 @@ def main() -> None:
         state = gauge(build, ready["endpoint"], "state_bytes")
         postmaster = int((postgres.primary.data / "postmaster.pid").read_text().split()[0])
         print(f"\n{'CPU ms, client + server':46}{'waggle':>16}{'postgres':>16}{'ratio':>7}")
-        print_costs(build, "TypeScript", node_command(project / "costs.mjs"),
+        print_costs(build, "TypeScript", ["node", project / "costs.mjs"],
                     {"waggle": (ready["http"], waggle.process.pid),
                      "postgres": (database, postmaster)})
         if python:

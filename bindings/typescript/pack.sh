@@ -22,8 +22,8 @@ cp "$manual" README.md
 npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund >&2
 node_modules/.bin/tsc --project tsconfig.langgraph.json >&2
 
-# Node 18 cannot require() an ES module, so Node gets a CommonJS build. An import leads to the same
-# files, because instanceof would fail between two copies. Browsers and bundlers get dist/index.js.
+# A CommonJS program has its own copy of LangGraph, so Node gets a CommonJS build. An import leads to
+# the same files, because instanceof would fail between two copies. Bundlers get dist/index.js.
 node_modules/.bin/tsc --project tsconfig.commonjs.json >&2
 echo '{ "type": "commonjs" }' >dist/commonjs/package.json
 echo 'export * from "./index.js";' | tee dist/commonjs/index.d.mts >dist/commonjs/index.mjs

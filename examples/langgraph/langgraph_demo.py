@@ -5,7 +5,7 @@ import contextlib
 import tempfile
 from pathlib import Path
 
-from langgraph_setup import Child, coordinator, installed, node_command, started
+from langgraph_setup import Child, coordinator, installed, started
 
 PAGES = 6
 
@@ -18,7 +18,7 @@ def worker_command(build: Path, language: str | None) -> tuple[list[str | Path],
         if language:
             raise SystemExit("install LangGraph for Python, or pass --language typescript")
         print("Using the TypeScript worker instead.")
-    return node_command(Path(str(installed(build, "typescript")), "worker.mjs")), "http"
+    return ["node", Path(str(installed(build, "typescript")), "worker.mjs")], "http"
 
 
 def expect(worker: Child, line: str) -> None:

@@ -39,11 +39,6 @@ def installed(build: Path, language: str) -> str | None:
     return done.stdout.strip()
 
 
-def node_command(script: Path) -> list[str | Path]:
-    # LangGraph needs the global `crypto`, which Node 18 has only with this option.
-    return ["node", "--experimental-global-webcrypto", script]
-
-
 @contextlib.contextmanager
 def started(build: Path, *command: str | Path, quiet: bool = False) -> Iterator[Child]:
     """Runs it without the user's settings, which could also send traces to LangSmith."""

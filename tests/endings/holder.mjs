@@ -60,5 +60,7 @@ for await (const command of createInterface({ input: process.stdin })) {
   console.log(JSON.stringify({ event: command }));
 }
 if (ending === "exception") throw new Error("planned exception");
-// `await using` makes this call, but Node 18 and 20 lack its syntax.
-await (ending === "scope" ? agent[Symbol.asyncDispose]() : agent.close());
+if (ending === "scope") {
+  await using scoped = agent;
+  void scoped;
+} else await agent.close();

@@ -1,14 +1,12 @@
 set(install "${PROJECT_SOURCE_DIR}/packaging/langgraph/install.sh" "${PROJECT_BINARY_DIR}")
-# LangGraph needs the global `crypto`, which Node 18 has only with this option.
-set(node NODE_OPTIONS=--experimental-global-webcrypto)
 set(project "${PROJECT_BINARY_DIR}/langgraph/typescript")
 file(MAKE_DIRECTORY "${project}")
 
 waggle_add_test(langgraph_typescript_install COMMAND ${install} typescript)
-waggle_add_test(langgraph_typescript_validation LABEL long ENVIRONMENT ${node}
+waggle_add_test(langgraph_typescript_validation LABEL long
   COMMAND node node_modules/vitest/vitest.mjs run --globals --testTimeout 60000 --hookTimeout 60000
     validation.test.mjs)
-waggle_add_test(langgraph_typescript_saver COMMAND node saver_test.mjs ENVIRONMENT ${node})
+waggle_add_test(langgraph_typescript_saver COMMAND node saver_test.mjs)
 waggle_set_tests("_(validation|saver)$"
   FIXTURES_REQUIRED langgraph_typescript WORKING_DIRECTORY "${project}")
 set_tests_properties(langgraph_typescript_install PROPERTIES FIXTURES_SETUP langgraph_typescript)

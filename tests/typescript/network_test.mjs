@@ -122,7 +122,7 @@ await scenario("a server that accepts connections but never answers is skipped",
   const sockets = [];
   const silent = createServer((socket) => sockets.push(socket.unref().on("error", () => {})));
   silent.unref();
-  // Node 18 no longer aborts a request after a garbage collection.
+  // A garbage collection must not keep the request from being aborted.
   setFlagsFromString("--expose-gc");
   silent.on("connection", () => setTimeout(runInNewContext("gc"), 100));
   await once(silent.listen(0, "127.0.0.1"), "listening");

@@ -43,9 +43,9 @@ class InstalledPackage(Case):
         run(BUILT / "node_modules/.bin/tsc", "--strict", "--module", "nodenext",
             "--skipDefaultLibCheck", "manual.ts", "round.ts", "types.ts", cwd=cls.project)
 
-    def run_script(self, name, coordinator, *flags):
+    def run_script(self, name, coordinator):
         url = json.dumps(coordinator.ready["http"])
-        return run("node", *flags, "-e", f"globalThis.url = {url}; import('./{name}.js')",
+        return run("node", "-e", f"globalThis.url = {url}; import('./{name}.js')",
                    cwd=self.project)
 
     def test_it_brings_no_other_package(self):
@@ -65,10 +65,8 @@ class InstalledPackage(Case):
         shutil.copy(HERE / "commonjs.ts", folder / "main.ts")
         run(BUILT / "node_modules/.bin/tsc", "--strict", "--module", "node16",
             "--skipDefaultLibCheck", "main.ts", cwd=folder)
-        # Like Node 18, it must do without require() of ES modules.
-        flags = re.findall("--no-experimental-require-module", run("node", "--help"))
         coordinator = self.serve("--memory", "--http", "127.0.0.1:0")
-        self.assertEqual(json.loads(self.run_script("commonjs/main", coordinator, *flags)),
+        self.assertEqual(json.loads(self.run_script("commonjs/main", coordinator)),
                          {"state": "dead", "caught": True, "copies": []})
 
     def test_it_joins_a_crdt_round_beside_a_python_and_a_cpp_agent(self):

@@ -1,4 +1,4 @@
-"""The package on Node 24, Deno and Bun from conda-forge: a round, a restart, a copy and a task."""
+"""The package on Deno and Bun from conda-forge: a round, a restart, a copy and a task."""
 
 import os
 import subprocess
@@ -28,9 +28,6 @@ class Runtimes(program.Case):
         self.serve("--http", url.removeprefix("http://"))
         printed, _ = script.communicate("\n", timeout=program.HANG_LIMIT)
         self.assertEqual((script.returncode, printed), (0, '[87,{"go":"nörth"},1]\n'))
-
-    def test_node_24(self):
-        self.check("nodejs=24", "node")
 
     def test_deno(self):
         self.check("deno", "deno", "run", "--allow-net", "--allow-env")

@@ -238,8 +238,7 @@ export class Transport {
     const onConnecting = (state: boolean) => (isConnecting = state);
     const options: HttpRequest = { method, headers, body, signal, cache, keepalive, onConnecting };
     try {
-      // Node 18 ignores the signal after a garbage collection.
-      return await abortable(sendRequest(url, options), signal);
+      return await sendRequest(url, options);
     } catch (error) {
       throw this.networkError(error, signal, isConnecting);
     }

@@ -15,8 +15,7 @@ class TypeScriptDriver(MemberDriver):
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
-        # It must have joined before a fault begins: Node.js 20 does not notice when the first
-        # connection of a process is closed at once, and waits out the timeout.
+        # It must have joined before a fault begins.
         self.session().call("status")
 
     def launch(self, endpoint):

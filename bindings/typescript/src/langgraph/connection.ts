@@ -1,7 +1,5 @@
 // Reads at the coordinator. A swarm that does not exist yet counts as empty.
 
-import { setTimeout as sleep } from "node:timers/promises";
-
 import { type Arguments, type CallOptions, Client, type ClientOptions, Denied } from "waggle-swarm";
 import { type KeyRecord, NotFound, type OperationName, Rejected, type Replies } from "waggle-swarm";
 import { type JsonObject, Stale, Timeout, Unsupported } from "waggle-swarm";
@@ -69,9 +67,7 @@ export class RepeatingClient extends Client {
         await fetch(`${url.replace(/\/$/, "")}/healthz`, { signal, redirect: "manual" })
       ).text();
     };
-    const all = Promise.allSettled(this.urls.flatMap((url) => Array(PROBES).fill(url).map(probe)));
-    // Node 18 ignores the signal after a garbage collection.
-    return Promise.race([all, sleep(2 * PROBE_TIMEOUT, undefined, { ref: false })]);
+    return Promise.allSettled(this.urls.flatMap((url) => Array(PROBES).fill(url).map(probe)));
   }
 }
 
