@@ -73,7 +73,7 @@ Expected<ItemList> SwarmAgent::list(std::string_view pattern, const ListOptions&
   read->at_least = Revision(options.at_least);
   read->timeout_millis = bounded(options.timeout).count();
   const auto list_stubs = [&] {
-    return transformed(parts_->ask_for<ReadDone>(*read, "list()"), [](const ReadDone& done) {
+    return parts_->ask_for<ReadDone>(*read, "list()").transform([](const ReadDone& done) {
       ItemList listed{to_version(done.at), done.pending, to_items(done.changes)};
       for (StateItem& item : listed.items) item.exists = true;  // also without its record
       return listed;
@@ -87,8 +87,8 @@ Expected<ItemList> SwarmAgent::list(std::string_view pattern, const ListOptions&
 }
 
 Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {
-  return transformed(parts_->ask_for<AwaitDone>(AwaitCommand{{}, query}, "the wait"),
-                     &AwaitDone::result);
+  return parts_->ask_for<AwaitDone>(AwaitCommand{{}, query}, "the wait")
+      .transform([](AwaitDone&& done) { return std::move(done.result); });
 }
 
 Expected<void> SwarmAgent::subscribe(const Subscription& subscription) {

@@ -182,16 +182,16 @@ Expected<void> SwarmAgent::flush(std::chrono::milliseconds timeout) {
 }
 
 Expected<std::vector<KeptWrite>> SwarmAgent::refused_writes() {
-  return transformed(parts_->ask_for<RefusedListed>(RefusedCommand{}, "refused_writes()"),
-                     [](const RefusedListed& listed) {
-                       std::vector<KeptWrite> writes;
-                       for (const KeptRefusal& write : listed.writes) {
-                         writes.push_back({write.number, {}, to_result(write.settled.outcome)});
-                         for (const auto& [key, verb] : write.operations)
-                           writes.back().keys.push_back(key.value());
-                       }
-                       return writes;
-                     });
+  return parts_->ask_for<RefusedListed>(RefusedCommand{}, "refused_writes()")
+      .transform([](const RefusedListed& listed) {
+        std::vector<KeptWrite> writes;
+        for (const KeptRefusal& write : listed.writes) {
+          writes.push_back({write.number, {}, to_result(write.settled.outcome)});
+          for (const auto& [key, verb] : write.operations)
+            writes.back().keys.push_back(key.value());
+        }
+        return writes;
+      });
 }
 
 Expected<void> SwarmAgent::dismiss_refused(std::uint64_t number) {

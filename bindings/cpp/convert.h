@@ -43,14 +43,6 @@ template <typename T>
   return std::unexpected(to_failure(result.error()));
 }
 
-// std::expected::transform(), which GCC 12 lacks. `convert` may be a pointer to a member.
-template <typename T, typename Convert>
-[[nodiscard]] auto transformed(Expected<T> result, Convert convert)
-    -> Expected<std::remove_cvref_t<std::invoke_result_t<Convert, T>>> {
-  if (!result) return std::unexpected(std::move(result.error()));
-  return std::invoke(convert, *std::move(result));
-}
-
 template <typename T>
 [[nodiscard]] Expected<void> without_value(const Expected<T>& result) {
   if (!result) return std::unexpected(result.error());

@@ -257,7 +257,7 @@ Expected<WriteTicket> AgentOnce::raise() {
   return write(WriteGroup().once(key()));
 }
 Expected<bool> AgentOnce::raised() const {
-  return transformed(find(ItemType::kOnceFlag), [](const auto& item) { return item.has_value(); });
+  return find(ItemType::kOnceFlag).transform([](const auto& item) { return item.has_value(); });
 }
 
 Expected<WriteTicket> AgentMax::raise(const Comparable& value) {

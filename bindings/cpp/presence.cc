@@ -50,18 +50,19 @@ Expected<void> Presence::predict(std::string space, std::vector<presence::Move> 
 
 Expected<std::size_t> Presence::remove(std::string space, std::vector<std::string> entities) {
   if (entities.empty()) return 0;
-  return transformed(
-      agent_.call_presence({presence::RemoveCall{std::move(space), std::move(entities)}}),
-      [](const auto& response) -> std::size_t { return response->count; });
+  return agent_.call_presence({presence::RemoveCall{std::move(space), std::move(entities)}})
+      .transform([](const auto& response) -> std::size_t { return response->count; });
 }
 
 Expected<presence::Matches> Presence::query(presence::Selector selector, std::size_t nearest) {
-  return transformed(agent_.call_presence({presence::QueryCall{std::move(selector), nearest}}),
-                     &presence::Response::matches);
+  return agent_.call_presence({presence::QueryCall{std::move(selector), nearest}})
+      .transform([](const auto& response) { return response->matches; });
 }
 
 Expected<presence::Trail> Presence::trail(presence::TrailQuery query) {
-  return transformed(agent_.call_presence({std::move(query)}), &presence::Response::trail);
+  return agent_.call_presence({std::move(query)}).transform([](const auto& response) {
+    return response->trail;
+  });
 }
 
 Expected<void> Presence::watch(std::string name, presence::Selector selector,
@@ -83,7 +84,8 @@ Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(pr
   // The core may not have seen the call, for example if it was made in a callback.
   if (auto block = answer ? std::nullopt : presence::block_on_failure(*made))
     (void)parts_->runtime->post(PresenceCommand{{}, presence::make_call(*std::move(block))});
-  return transformed(std::move(answer), &PresenceDelivery::response);
+  return std::move(answer).transform(
+      [](PresenceDelivery&& done) { return std::move(done.response); });
 }
 
 }  // namespace waggle

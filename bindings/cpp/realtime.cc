@@ -67,9 +67,8 @@ Expected<realtime::Snapshot> Realtime::snapshot() {
 }
 
 SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {
-  return transformed(
-      parts_->ask_for<RealtimeDelivery>(realtime::command(std::move(call)), "a real-time call"),
-      &RealtimeDelivery::response);
+  return parts_->ask_for<RealtimeDelivery>(realtime::command(std::move(call)), "a real-time call")
+      .transform([](RealtimeDelivery&& done) { return std::move(done.response); });
 }
 
 Expected<void> SwarmAgent::post_realtime(realtime::Call call,

@@ -23,7 +23,7 @@ struct ScopedClaim::Parts {
 Expected<ScopedClaim> SwarmAgent::hold(std::string_view pattern, const ClaimOptions& options) {
   if (is_task_key(pattern))
     return failure(StatusCode::kRejected, "hold() does not take tasks; use TaskBoard::run_next()");
-  return transformed(claim(pattern, options), [this](HeldClaim&& held) {
+  return claim(pattern, options).transform([this](HeldClaim&& held) {
     std::stop_token ended = parts_->desk->claims().add_guard(held.pattern, FenceToken(held.token));
     ScopedClaim guard;
     guard.parts_ = std::make_unique<ScopedClaim::Parts>(

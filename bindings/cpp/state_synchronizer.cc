@@ -481,14 +481,15 @@ Expected<ItemList> StateSynchronizer::Parts::list(const std::string& swarm,
 }
 
 Expected<StateVersion> StateSynchronizer::get_state_version(const std::string& swarm) {
-  return transformed(parts_->query(swarm, "get_state_version()", GetQuery{}),
-                     [](const QueryResult& result) { return to_version(result.at); });
+  return parts_->query(swarm, "get_state_version()", GetQuery{})
+      .transform([](const QueryResult& result) { return to_version(result.at); });
 }
 
 Expected<std::uint64_t> StateSynchronizer::get_state_version(const std::string& swarm,
                                                              const std::string& key) {
-  return transformed(parts_->find(swarm, key),
-                     [](const StateItem& item) { return item.exists ? item.version : 0; });
+  return parts_->find(swarm, key).transform([](const StateItem& item) {
+    return item.exists ? item.version : 0;
+  });
 }
 
 namespace {

@@ -241,7 +241,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
 // ---- the link ----------------------------------------------------------------------------------
 
 Expected<CatchUpReport> SwarmAgent::catch_up(milliseconds timeout) {
-  return transformed(parts_->ask_for<CaughtUp>(CatchUpCommand{}, timeout, "catch_up()"), to_report);
+  return parts_->ask_for<CaughtUp>(CatchUpCommand{}, timeout, "catch_up()").transform(to_report);
 }
 
 Expected<void> SwarmAgent::wait_attached(milliseconds timeout) {

@@ -81,8 +81,9 @@ struct SwarmAgent::Parts {
   // The same for a command that is answered with a `Done`.
   template <typename Done>
   [[nodiscard]] Expected<Done> ask_for(Command command, const auto&... time_and_name) {
-    return transformed(ask(std::move(command), time_and_name...),
-                       [](Delivery&& answer) { return std::move(get_as<Done>(answer)); });
+    return ask(std::move(command), time_and_name...).transform([](Delivery&& answer) {
+      return std::move(get_as<Done>(answer));
+    });
   }
 
   // Creates a request id if none is given. For `captured_bytes`, see AgentRuntime::post().
