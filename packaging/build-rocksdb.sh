@@ -34,8 +34,9 @@ set_source_files_properties(util/crc32c.cc PROPERTIES
   COMPILE_FLAGS "-DHAVE_SSE42 -DHAVE_PCLMUL -msse4.2 -mpclmul")
 END
 fi
+# RocksDB 7 relies on other standard headers to include <cstdint>.
 cmake -S rocksdb-*/ -B objects -G Ninja -DCMAKE_BUILD_TYPE=Release \
-    -DCMAKE_CXX_FLAGS_RELEASE="-O2 -DNDEBUG -fno-semantic-interposition" \
+    -DCMAKE_CXX_FLAGS_RELEASE="-O2 -DNDEBUG -fno-semantic-interposition -include cstdint" \
     -DCMAKE_POSITION_INDEPENDENT_CODE=ON -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=40 \
     -DPORTABLE=ON -DUSE_RTTI=ON -DFAIL_ON_WARNINGS=OFF -DROCKSDB_BUILD_SHARED=OFF \
     -DWITH_{LZ4,ZSTD,SNAPPY}=ON -DWITH_{GFLAGS,LIBURING,TESTS,TOOLS,CORE_TOOLS,BENCHMARK_TOOLS}=OFF

@@ -9,7 +9,7 @@ import zipfile
 from pathlib import Path
 
 from notices import pybind11_remark, third_party_notices
-from shared_libraries import MACHINE, bundle, output, required_glibc
+from shared_libraries import MACHINE, bundle, output
 
 NOTICES = "THIRD-PARTY-NOTICES.txt"
 
@@ -66,9 +66,9 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
     originals = bundle(binaries, package / "_libraries")
     (metadata / NOTICES).write_text(third_party_notices(originals, pybind11_remark(python)))
 
-    major, minor = required_glibc([*binaries, *originals])
     abi = "cp" + suffix.split("-")[1]
-    tag = f"cp{version.replace('.', '')}-{abi}-manylinux_{major}_{minor}_{MACHINE}"
+    # A manylinux tag would promise that the libstdc++ of a distribution with this glibc will do.
+    tag = f"cp{version.replace('.', '')}-{abi}-linux_{MACHINE}"
     description = metadata / "WHEEL"
     description.write_text(re.sub(r"(?m)^Tag: .*", f"Tag: {tag}", description.read_text()))
     output(sys.executable, "-m", "wheel", "pack", "--dest-dir", destination, scratch)

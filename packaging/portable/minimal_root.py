@@ -5,16 +5,18 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from shared_libraries import SYSROOT, dependencies, installed_library, on_target
+from shared_libraries import (GCC_RUNTIME, MACHINE, SYSROOT, dependencies, gcc_library,
+                              installed_library, on_target)
 
 # What the packages require of a system, besides the parts of glibc that every program loads.
-RUNTIME = ("libstdc++.so.6", "libresolv.so.2", "libpthread.so.0", "libdl.so.2", "librt.so.1",
+RUNTIME = ("libm.so.6", "libresolv.so.2", "libpthread.so.0", "libdl.so.2", "librt.so.1",
            "libutil.so.1")
 
 
 class MinimalRoot:
     def __init__(self, commands: Iterable[str]) -> None:
-        self.mounts: dict[Path, Path] = {}
+        self.mounts = {Path(f"/lib/{MACHINE}-linux-gnu", name): gcc_library(name)
+                       for name in GCC_RUNTIME}
         for name in RUNTIME:
             self.add_binary(installed_library(name))
         for command in commands:
@@ -28,7 +30,8 @@ class MinimalRoot:
     def add_binary(self, binary: Path) -> None:
         for path in binary, *dependencies(binary).values():
             normal = Path(os.path.normpath(path))
-            if not any(on_target(normal).is_relative_to(mounted) for mounted in self.mounts):
+            is_mounted = any(map(on_target(normal).is_relative_to, self.mounts))
+            if not is_mounted and normal.name not in GCC_RUNTIME:
                 self.add(normal)
 
     def run(self, script: str, seconds: float) -> subprocess.CompletedProcess[str]:

@@ -13,8 +13,8 @@ from pathlib import Path
 SYSTEM = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|stdc\+\+|gcc_s))\.so")
 # Waggle opens these by name when it needs them (runtime/io/shared_library.h).
 LOADED_ON_DEMAND = ("libpq.so.5", "libczmq.so.4")
-# By GCC version, the oldest glibc that distributions ship together with its libstdc++.
-OLDEST_GLIBC = {"12": "2.35", "14": "2.39"}
+# These come with the compiler, which need not be Debian's.
+GCC_RUNTIME = ("libstdc++.so.6", "libgcc_s.so.1")
 
 # The files of the system that the packages are for. emulate-arm64.sh sets the variable.
 SYSROOT = Path(os.environ.get("WAGGLE_SYSROOT", "/"))
@@ -53,6 +53,12 @@ def installed_library(name: str) -> Path:
     if not library.exists():
         raise SystemExit(f"{name} is not installed; see packaging/apt-packages.txt")
     return library
+
+
+def gcc_library(name: str) -> Path:
+    if CROSS:
+        return installed_library(name)
+    return Path(output("g++", f"-print-file-name={name}").strip()).resolve()
 
 
 def patchelf(*arguments: str | Path) -> str:
@@ -99,10 +105,3 @@ def bundle(binaries: dict[Path, list[str]], folder: Path) -> list[Path]:
         output(f"{MACHINE}-linux-gnu-strip", "--strip-unneeded", binary)
         relink(binary, names, search_path)
     return sorted(libraries.values())
-
-
-def required_glibc(binaries: Iterable[Path]) -> tuple[int, int]:
-    versions = re.findall(r"Name: GLIBC_(\d+)\.(\d+)",
-                          output("readelf", "--version-info", "--wide", *binaries))
-    oldest = OLDEST_GLIBC.get(output("g++", "-dumpversion").strip(), platform.libc_ver()[1])
-    return max((int(major), int(minor)) for major, minor in [oldest.split(".")[:2], *versions])
