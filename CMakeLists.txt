@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # C is needed by Debian's Cap'n Proto configuration, which looks for libatomic with the C compiler.
 project(waggle VERSION 0.6.0 LANGUAGES C CXX

@@ -37,13 +37,12 @@ def compiler_commands(files: list[Path], selected: Selection) -> Iterator[Comman
             yield ["clang-tidy-22", "--quiet", "--warnings-as-errors=*", "--header-filter=.*",
                    "--checks=" + ",".join(f"-{check}" for check in SLOW_CHECKS),
                    f"--line-filter={only_these}", unit.source, "--", *unit.flags,
-                   "-Wno-unnecessary-virtual-specifier",  # which clang 19 does not have
                    *([] if sanitized else ["-Wno-error"])]
         elif sanitized:
-            yield ["clang++-19", "-fsyntax-only", *unit.flags, unit.source]
+            yield ["clang++-22", "-fsyntax-only", *unit.flags, unit.source]
         for path in unit.files:
             if path.is_file() and SANITIZER_BRANCH.search(path.read_text()):
-                yield ["clang++-19", "-fsyntax-only", "-DWAGGLE_ASAN", "-DWAGGLE_TSAN", *unit.flags,
+                yield ["clang++-22", "-fsyntax-only", "-DWAGGLE_ASAN", "-DWAGGLE_TSAN", *unit.flags,
                        path]
 
 
@@ -82,7 +81,7 @@ def commands(files: list[Path], selected: Selection) -> Iterator[Command]:
     if web := written_in("web"):
         yield from web_commands(web)
     if cpp := written_in("c++"):
-        yield ["clang-format-19", "--dry-run", "--Werror", *cpp]
+        yield ["clang-format-22", "--dry-run", "--Werror", *cpp]
     yield from compiler_commands(cpp, selected)
 
 

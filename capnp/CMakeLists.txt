@@ -22,9 +22,7 @@ if(schemas)
   add_custom_target(waggle_schemas DEPENDS ${schema_headers})
 endif()
 target_include_directories(waggle_capnp SYSTEM PUBLIC "${gen_dir}")
-# GCC 12 does not need the header, and would not use the precompiled one after it.
-if(CapnProto_VERSION VERSION_LESS 1.0 AND
-   NOT (CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13))
+if(CapnProto_VERSION VERSION_LESS 1.0)
   target_compile_options(waggle_capnp
     PRIVATE "SHELL:-include \"${CMAKE_CURRENT_SOURCE_DIR}/kj_compare.h\"")
 endif()

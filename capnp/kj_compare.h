@@ -1,7 +1,7 @@
 #pragma once
 
 // Cap'n Proto before 1.0 leaves `const char* == kj::StringPtr` to C++20's rewritten comparisons,
-// which clang 16, GCC 13 and later no longer find (P2468), so its own headers don't compile there.
+// which compilers no longer find (P2468), so its own headers don't compile.
 // This gives them back, by name since `b == a` would be rewritten to itself. The build includes it
 // ahead of every source that sees those headers.
 

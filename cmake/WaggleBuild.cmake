@@ -3,6 +3,15 @@
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+include(CheckSourceCompiles)
+check_source_compiles(CXX "#include <version>\nstatic_assert(_GLIBCXX_RELEASE >= 16); int main() {}"
+                      WAGGLE_HAVE_GCC_16)
+if(NOT WAGGLE_HAVE_GCC_16)
+  unset(WAGGLE_HAVE_GCC_16 CACHE)
+  message(FATAL_ERROR "Waggle needs GCC 16 or later, or clang with its standard library, but "
+    "${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}. "
+    "Set CXX, and configure with --fresh.")
+endif()
 # The inner static libraries end up in libwaggle.so.
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
@@ -35,18 +44,16 @@ add_link_options("$<$<OR:$<CONFIG:Release>,$<BOOL:${WAGGLE_FAST_BUILD}>>:LINKER:
 
 add_compile_options(-Wall -Wextra -Wshadow "$<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>"
                     "$<$<COMPILE_LANG_AND_ID:CXX,Clang>:-Wthread-safety>")
+# Debian's Abseil includes <ciso646>, which has a #warning.
+add_compile_options(-Wno-cpp)
 if(WAGGLE_WERROR)
   add_compile_options(-Werror)
   if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # Several sources in one are no headers, which GCC takes them for.
     add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-Wno-error=subobject-linkage>")
   endif()
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    # The algorithms of GCC 12's library use what that library itself calls deprecated.
-    add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-Wno-error=deprecated-declarations>")
-  endif()
   if(WAGGLE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # GCC 12 reports these falsely in instrumented code.
+    # GCC reports these falsely in instrumented code.
     add_compile_options(-Wno-error=maybe-uninitialized)
   endif()
 endif()

@@ -18,7 +18,8 @@ RELEASE is a Debian release, such as bookworm (12) or trixie (13). Each COMMAND 
 one ./dev call, such as package or 'bench --quick'. The default is: demo test. They run on a copy of this
 checkout, with its uncommitted changes and without the files that git ignores.
 
-With conda, the system is Debian 12, and the user has this machine's micromamba instead of sudo.
+The system gets GCC, CMake and Node.js from conda-forge, with this machine's micromamba. With conda,
+it is Debian 12 without those, and the user has micromamba instead of sudo.
 
   --keep           do not delete the root afterwards
 
@@ -81,11 +82,9 @@ if [[ $(id -u) -ne 0 ]]; then
     as_root=(sudo)
 fi
 "$checkout/packaging/install-packages.sh" "$checkout/packaging/apt-packages-fresh.txt"
-suite="$release" included=sudo,ca-certificates micromamba=""
-if [[ $release == conda ]]; then
-    suite=bookworm included=ca-certificates
-    micromamba="$(command -v micromamba)" || die "this needs micromamba on the PATH"
-fi
+suite="$release" included=sudo,ca-certificates
+[[ $release != conda ]] || suite=bookworm included=ca-certificates
+micromamba="$(command -v micromamba)" || die "this needs micromamba on the PATH"
 [[ $suite =~ ^[a-z]+$ && -f /usr/share/debootstrap/scripts/$suite ]] ||
     die "debootstrap knows no release '$release'; give its code name, such as bookworm or trixie"
 
@@ -121,13 +120,31 @@ make_root() {
     # The host's names and certificates make its network work in the root too.
     "${as_root[@]}" cp /etc/hosts "$root/etc"
     "${as_root[@]}" cp /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/host.pem"
-    [[ -z $micromamba ]] || "${as_root[@]}" cp "$micromamba" "$root/usr/local/bin"
+    "${as_root[@]}" cp "$micromamba" "$root/usr/local/bin"
     "${as_root[@]}" chroot "$root" sh -es "$user" <<'END'
 useradd --create-home --uid "$1" user
 mkdir -p /home/user/.cache/ccache
 chown -R user: /home/user /waggle
 [ ! -d /etc/sudoers.d ] || echo 'Defaults env_keep += "http_proxy https_proxy no_proxy"
 user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/user
+END
+}
+
+# The compiler is made to use Debian's headers and libraries, and its runtime to replace Debian's.
+install_tools() {
+    "${as_root[@]}" unshare --mount --pid --fork --mount-proc --root "$root" \
+        env "${proxies[@]}" MAMBA_SSL_VERIFY=/etc/ssl/host.pem bash -es <<'END'
+create() { /waggle/packaging/conda-environment.sh "/opt/$1" "${@:2}"; }
+machine="$(uname -m)"
+create gcc "gxx_impl_linux-${machine#x86_}>=16" libstdcxx
+create tools 'cmake>=4.4' 'nodejs>=26'
+for name in cc c++ gcc g++; do
+    printf '#!/bin/sh\nexec /opt/gcc/bin/%s-conda-linux-gnu-%s --sysroot=/ "$@"\n' "$machine" "$name" |
+        install /dev/stdin "/usr/local/bin/$name"
+done
+ln -s /opt/tools/bin/{cmake,cpack,ctest,node,npm,npx} /usr/local/bin
+echo /opt/gcc/lib >/etc/ld.so.conf.d/00-gcc.conf
+ldconfig
 END
 }
 
@@ -144,6 +161,7 @@ scratch="$(mktemp -d "$(readlink -f "${TMPDIR:-/var/tmp}")/waggle-$release.XXXXX
 root="$scratch/root"
 trap clean_up EXIT
 make_root
+[[ $release == conda ]] || install_tools
 
 for command in "${commands[@]}"; do
     read -ra words <<<"$command"

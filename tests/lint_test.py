@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-TOOLS = ("clang++-19", "clang-format-19", "clang-tidy-22")
+TOOLS = ("clang++-22", "clang-format-22", "clang-tidy-22")
 FLAGS = "-std=c++17 -iquote. -Wall -Wthread-safety -Werror"
 UNITY = "build/tidy/Unity/unity.cxx"
 OLD_FILES = ("base/mutex.h", "ops/old.cc", "tests/old_test.cc")

@@ -433,7 +433,7 @@ class AgentProgram {
       cleared.set("swarm", config_.swarm).set("version", changed.to.revision.value());
       on_change_->add({}, changed.to.revision.value(), cleared);
     }
-    for (ReceivedCommand all = received(changed); ReceivedCommand::Item & item : all.items) {
+    for (ReceivedCommand all = received(changed); ReceivedCommand::Item& item : all.items) {
       const Change change{item.key, item.record};
       Json one = event_json("change", {});
       one.add_all(change_json(change));

@@ -24,10 +24,10 @@
 #include <cstddef>
 #include <optional>
 
+#include "crdt/op.h"
 #include "crdt/rules/author.h"
 #include "crdt/rules/verdict.h"
 #include "crdt/value.h"
-#include "crdt/op.h"
 
 namespace waggle {
 

@@ -1,5 +1,5 @@
 # Writes OUTPUT, a source file that holds FILES (text files below web/) as string literals.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 set(type.html text/html)
 set(type.css text/css)

@@ -9,8 +9,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 # Tools that ./dev uses, optional libraries, and data that only the running program needs.
-NOT_LOOKED_FOR = {"cmake", "ninja-build", "ccache", "mold", "g++", "libboost-dev", "libczmq-dev",
-                  "libjemalloc-dev", "tzdata"}
+NOT_LOOKED_FOR = {"ninja-build", "ccache", "mold", "binutils", "libc6-dev", "libboost-dev",
+                  "libczmq-dev", "libjemalloc-dev", "tzdata"}
 
 
 class Configure(unittest.TestCase):

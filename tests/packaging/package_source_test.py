@@ -21,7 +21,13 @@ class PackageSource(unittest.TestCase):
         self.program("id", "echo 1000")
         self.program("apt-get", "exit 100")
         self.program("dpkg-query", "exit 1")
-        self.program("cmake", 'echo "configured with ${CXX:-the system}" >&2; exit 1')
+        self.tools(gcc="16", cmake="4.10.1", node="v26.1.0")
+
+    def tools(self, gcc, cmake, node):
+        self.program("c++", f"echo {gcc}")
+        self.program("node", f"echo {node}")
+        self.program("cmake", f'[ "$1" != --version ] || {{ echo cmake version {cmake}; exit; }}\n'
+                              'echo "configured with ${CXX:-the system}" >&2; exit 1')
 
     def program(self, name, text):
         (self.folder / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
@@ -60,6 +66,16 @@ class PackageSource(unittest.TestCase):
         self.assertIn("needs Debian's packages", self.dev("format"))
         self.assertIn("configured with the system", self.dev(WAGGLE_PACKAGES="apt"))
         self.assertIn("expected apt or conda", self.dev(WAGGLE_PACKAGES="brew"))
+
+    def test_older_tools_are_named_or_taken_from_conda_forge(self):
+        self.program("dpkg-query", "echo installed")
+        self.tools(gcc="16.2.0", cmake="4.4.0", node="v24.9.0")
+        self.assertIn("needs Node.js 26", self.dev("test"))
+        self.tools(gcc="14", cmake="4.3.9", node="v26.1.0")
+        self.assertRegex(self.dev(), "no GCC 16 and CMake 4.4 or later\n.*micromamba.*\n$")
+        self.program("mamba", CONDA)
+        self.assertIn("needs GCC 16 and CMake 4.4", self.dev(WAGGLE_PACKAGES="apt"))
+        self.assertIn("conda/bin/g++", self.dev())
 
     def test_a_failed_installation_is_tried_again(self):
         self.program("micromamba", 'mkdir -p "$5"; exit 1')
