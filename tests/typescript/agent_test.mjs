@@ -324,17 +324,20 @@ await scenario(
   },
 );
 
-await scenario("a read in flight does not make an agent forget its later patches", async (swarm) => {
-  const [ada, other] = [await swarm.agent("ada"), swarm.client()];
-  await ada.put("board", { mine: [0], theirs: 0 });
-  for (const n of range(5)) {
-    await Promise.all([ada.get("board"), ada.patch("board", { mine: [n, n + 1] })]);
-    await other.patch("board", { theirs: n + 1 });
-    await ada.delta();
-    await ada.patch("board", [{ op: "remove", path: "/mine/0" }]);
-  }
-  assert.deepEqual(await ada.get("board"), { mine: [5], theirs: 5 });
-});
+await scenario(
+  "a read in flight does not make an agent forget its later patches",
+  async (swarm) => {
+    const [ada, other] = [await swarm.agent("ada"), swarm.client()];
+    await ada.put("board", { mine: [0], theirs: 0 });
+    for (const n of range(5)) {
+      await Promise.all([ada.get("board"), ada.patch("board", { mine: [n, n + 1] })]);
+      await other.patch("board", { theirs: n + 1 });
+      await ada.delta();
+      await ada.patch("board", [{ op: "remove", path: "/mine/0" }]);
+    }
+    assert.deepEqual(await ada.get("board"), { mine: [5], theirs: 5 });
+  },
+);
 
 await scenario("a subscribed change counts as received once it is taken", async (swarm) => {
   const ada = await swarm.agent("ada");

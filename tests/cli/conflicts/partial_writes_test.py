@@ -206,7 +206,8 @@ class PatchesOfMapFields(WritesCase):
     def test_a_patch_behind_a_lost_write_of_its_field_does_not_beat_a_later_one(self):
         self.out("state", "setfield", "map", "doc", '{"speed":1}', "--type", "json")
         self.connect()
-        self.offline({"op": "setfield", "key": "map", "field": "doc", "value": {"speed": 1, "x": 1}},
+        document = {"speed": 1, "x": 1}
+        self.offline({"op": "setfield", "key": "map", "field": "doc", "value": document},
                      {**patch("map", {"speed": 2}), "field": "doc"})
         self.out("state", "patch", "map", '{"speed":0}', "--field", "doc")
         self.assertFalse(self.connect()[-1]["ok"])
