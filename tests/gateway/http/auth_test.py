@@ -178,11 +178,14 @@ class Tokens(AuthCase):
         for self.token in (self.guest, None):
             self.call("/v1/whoami", status=401)
 
-    def test_a_broken_token_file_changes_nothing(self):
-        self.write("tokens", f"# pasted by mistake\n{self.guest} guest\n")
+    def test_an_invalid_line_admits_nobody_and_leaves_the_other_tokens(self):
+        boss = (self.directory / "tokens").read_text().splitlines()[-1]
+        self.write("tokens", f"# pasted by mistake\n{self.guest} guest\n{boss}\n")
         self.reload("tokens:2: expected")
         self.assertNotIn(self.guest, self.server.messages)
         self.put("k")
+        self.token = self.guest
+        self.call("/v1/whoami", status=401)
 
     def test_a_token_s_claim_survives_a_restart(self):
         token = self.call("/v1/claim", {"pattern": "k", "ttl": "1h"})["token"]
