@@ -10,7 +10,7 @@ from pathlib import Path
 from make_portable import NOTICES
 from minimal_root import MinimalRoot
 from notices import third_party_notices
-from shared_libraries import GCC_RUNTIME, MACHINE, output
+from shared_libraries import MACHINE, output
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 USER = 10001
@@ -47,10 +47,7 @@ def fill_root(root: Path, tarball: Path) -> None:
     for name, text in SETTINGS.items():
         (root / "etc" / name).write_text(text)
     (root / NOTICES).write_text(third_party_notices(
-        [original for at, original in system.items() if at.name not in GCC_RUNTIME],
-        f"\n{PREFIX}/{NOTICES} lists further libraries.\n"
-        "libstdc++ and libgcc_s are from GCC (https://gcc.gnu.org), under the GPL 3 with the GCC\n"
-        "Runtime Library Exception 3.1.\n"
+        system.values(), f"\n{PREFIX}/{NOTICES} lists further libraries.\n"
         f"The IANA time zone database in {ZONES} is in the public domain.\n"))
 
 

@@ -2,7 +2,7 @@
 
 import re
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Collection
 from pathlib import Path
 
 from shared_libraries import SYSROOT, on_target, output
@@ -13,13 +13,16 @@ COMPILED_IN = ("cppzmq-dev", "libabsl-dev", "libcli11-dev", "libre2-dev", "libro
 BOOST_HEADER = SYSROOT / "usr/include/boost/version.hpp"  # its package has the version in its name
 QUERY = ("dpkg-query", f"--admindir={SYSROOT / 'var/lib/dpkg'}")
 COMMON_LICENCES = Path("/usr/share/common-licenses")
+# These come with the compiler, which need not be Debian's.
+FROM_GCC = re.compile(r"lib(atomic|gcc_s|stdc\+\+)\.so")
+GCC_NOTICE = "from https://gcc.gnu.org, under GPL 3 with the GCC Runtime Library Exception 3.1"
 INTRODUCTION = """\
 Third-party software in this package
 
 This file covers only the components listed below. It grants no licence to Waggle itself.
 
-Each component comes from Debian. `apt-get source NAME=VERSION` fetches its source code, and
-https://snapshot.debian.org keeps the versions that Debian has since replaced.
+Each component with a version comes from Debian. `apt-get source NAME=VERSION` fetches its source
+code, and https://snapshot.debian.org keeps the versions that Debian has since replaced.
 
 The shared libraries are separate files, and you may replace them with your own builds. They differ
 from Debian's only in their names and in the names and search path of their dependencies.
@@ -52,8 +55,9 @@ def section(title: str, text: str) -> str:
     return f"\n{'=' * 100}\n{title}\n{'=' * 100}\n\n{text}"
 
 
-def third_party_notices(libraries: Iterable[Path], remark: str = "") -> str:
-    packages = sorted({*COMPILED_IN, *map(package_of, [BOOST_HEADER, *libraries])})
+def third_party_notices(libraries: Collection[Path], remark: str = "") -> str:
+    from_gcc = {library for library in libraries if FROM_GCC.match(library.name)}
+    packages = sorted({*COMPILED_IN, *map(package_of, {BOOST_HEADER, *libraries} - from_gcc)})
     copyrights = {source_of(package): copyright_of(package) for package in packages}
     text = "".join(section(source, copyrights[source]) for source in sorted(copyrights))
     # Debian's files refer to the common licences by path. The LGPL 3 builds on the GPL 3.
@@ -62,6 +66,7 @@ def third_party_notices(libraries: Iterable[Path], remark: str = "") -> str:
         if licence.name in cited:
             text += section(str(licence), licence.read_text())
     listing = "".join(f"  {source}\n" for source in sorted(copyrights))
+    listing += "".join(f"  {library.name}, {GCC_NOTICE}\n" for library in sorted(from_gcc))
     return f"{INTRODUCTION}\n{listing}{remark}{text}"
 
 
