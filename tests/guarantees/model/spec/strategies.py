@@ -180,7 +180,7 @@ def decide_register(strategies, question, choose):
                     return taking(side.value, choose(agreeing))
             undecided = ("no_quorum",)
         if strategy == "manual" and not equal(current, offers, choose):
-            return Decision(current, ("parked",))
+            return Decision(current, ("parked",), parked=tuple(offers))
     if (exists or undecided != ("no_quorum",)) and equal(current, offers, choose):
         return Decision(current) if exists else taking(offers[0].value, *offers)
     return Decision(current, undecided)

@@ -153,10 +153,11 @@ class Swarm:
         view = self.view(member, key)
         view.place_insertions(self.choose)
         # Behind an own queued write that is checked against it, the received version stays.
-        hidden = any(not one.hidden and (one.call["op"] in OVERWRITES or (
-            one.call["op"] == "patch" and "if_unchanged" in one.call)) for one in view.own)
-        if member.remembers and not (hidden and key in member.received):
-            member.unconfirmed[key] = view
+        hiding = [one for one in view.own if not one.hidden and (one.call["op"] in OVERWRITES or (
+            one.call["op"] == "patch" and "if_unchanged" in one.call))]
+        if member.remembers and not (hiding and key in member.received):
+            named = hiding and hiding[0] is view.own[0] and "base" in hiding[0].call
+            member.unconfirmed[key] = Seen(hiding[0].seen.record, view.own) if named else view
             if not member.confirms_reads:
                 member.confirm_read(key)
         return shown(key, view.value())

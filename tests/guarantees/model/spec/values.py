@@ -124,8 +124,7 @@ class Seen:
                 version, value = one.record.version, one.record.value
             elif one.state in ("merged", "unchanged") and overwrote:
                 value = one.call.get("value")
-            elif of_put and one.state == "committed" and one.call["op"] == "patch" and (
-                    value is not None):
+            elif of_put and one.record and one.call["op"] == "patch" and value is not None:
                 value = merge(one.replaced.value or {}, value, one.record.value)[1]
         return version, value
 
