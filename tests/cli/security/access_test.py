@@ -115,7 +115,7 @@ class Access(program.Case):
         self.until(lambda: self.read(stranger, "secret/a", 1, "c").get("value") is None,
                    "what it may not read any more")
         # A wrong file changes nothing.
-        self.reload(coordinator, '[[rule]]\nagents = ["*"]\nallow = ["reed"]\n', "permissions are unchanged")
+        self.reload(coordinator, '[[rule]]\nagents = ["*"]\nallow = ["reed"]\n', "unknown permission 'reed'")
         self.expect(7, "state", "get", "secret/a")
 
     def test_who_writes_unseen_keys_neither_overwrites_nor_learns_what_is_there(self):
