@@ -37,7 +37,6 @@ class FiberLoop::Task final : public Fiber {
  public:
   Task(FiberLoop& loop, int fd, std::function<void()> body, std::function<void()> ended)
       : socket(fd), context(std::move(body)), on_end(std::move(ended)), loop_(loop) {}
-  virtual ~Task() = default;
 
   void park(TimePoint deadline) override {
     if (deadline - Clock::now() > kPreciseWaitMax)
