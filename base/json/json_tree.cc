@@ -112,7 +112,7 @@ std::string json_in_form(const Json& json, JsonForm form) {
 
 template <typename T>
 Json::Number shortest_number(T value) {
-  char digits[32];
+  char digits[32]{};
   return {std::string(digits, std::to_chars(digits, digits + sizeof digits, value).ptr),
           std::is_floating_point_v<T>};
 }
