@@ -1,10 +1,15 @@
-# Cross-compiles against the Debian packages that `./dev package --arch arm64` unpacks. The build
-# runs arm64 programs, so it needs packaging/emulate-arm64.sh.
+# Cross-compiles against the Debian packages and GCC's libraries that `./dev package --arch arm64`
+# unpacks. The build runs arm64 programs, so it needs packaging/emulate-arm64.sh.
 
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
-set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+set(CMAKE_C_COMPILER clang-22)
+set(CMAKE_CXX_COMPILER clang++-22)
+file(GLOB gcc_folder "${CMAKE_CURRENT_LIST_DIR}/../build/arm64-gcc/lib/gcc/*/*")
+foreach(language IN ITEMS C CXX)
+  set(CMAKE_${language}_COMPILER_TARGET aarch64-linux-gnu)
+  set(CMAKE_${language}_FLAGS_INIT "\"--gcc-install-dir=${gcc_folder}\"")
+endforeach()
 set(CMAKE_CROSSCOMPILING_EMULATOR /usr/bin/env)
 
 set(CMAKE_SYSROOT "$ENV{WAGGLE_SYSROOT}")

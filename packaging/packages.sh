@@ -155,6 +155,11 @@ prepare_arm64() {
     mapfile -t libraries < <(grep -o '^[^# ]*-dev' "$root"/packaging/apt-packages.txt | grep -v jemalloc)
     "$root/packaging/unpack-packages.sh" "$root/build/arm64-root" arm64 "${libraries[@]}" \
         capnproto pybind11-dev libstdc++6 bash coreutils dash gzip tar
+    CONDA_SUBDIR=linux-aarch64 "$root/packaging/conda-environment.sh" "$root/build/arm64-gcc" \
+        lib{gcc,stdcxx}{,-devel_linux-aarch64}'>=16' ||
+        die "could not install GCC 16's libraries from conda-forge, with micromamba, mamba or conda"
+    cp --remove-destination "$root"/build/arm64-gcc/lib/lib{atomic.so,gcc_s.so.1,stdc++.so.6} \
+        "$root/build/arm64-root/usr/lib/aarch64-linux-gnu"
     configure_and_build check waggle_cli
 }
 
