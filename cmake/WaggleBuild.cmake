@@ -24,6 +24,8 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 # Waggle has no modules, and the scan for them preprocesses every source twice.
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+# A preset passes this each time, and CMake warns unless something reads it.
+set(waggle_toolchain "${CMAKE_TOOLCHAIN_FILE}")
 
 # Merged values, digests and distances must not depend on whether the processor fuses a
 # multiplication with an addition, as arm64 does.
