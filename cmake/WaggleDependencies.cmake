@@ -46,6 +46,9 @@ waggle_find_package(fmt fmt libfmt-dev)
 waggle_find_package(nlohmann_json nlohmann/json nlohmann-json3-dev)
 waggle_find_package(OpenSSL "OpenSSL 3 or later" libssl-dev 3)
 waggle_find_package(tomlplusplus toml++ libtomlplusplus-dev)
+# Abseil needs the compiler's libatomic. A CMake from conda-forge would find its own, and bring its
+# other libraries into the search path.
+set(pkgcfg_lib_absl_time_atomic atomic)
 waggle_find_module(absl_time Abseil libabsl-dev)
 waggle_find_module(geographiclib GeographicLib libgeographiclib-dev)
 waggle_find_module(liblz4 LZ4 liblz4-dev)
