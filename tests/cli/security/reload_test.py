@@ -35,12 +35,17 @@ class Reload(program.Case):
             file.write("nonsense\n")
         self.server.wait_for_message(f"cannot be reloaded in full: {name}:")
 
+    def await_only_bob_refused(self) -> None:
+        """A reload of the tokens reads the revoked keys too, and may come one poll earlier."""
+        self.until(lambda: self.exit_code("bob", "status") == 7, "the key is refused")
+        self.assertEqual(self.exit_code("ada", "status"), 0)
+
     def test_a_key_and_its_tokens_are_revoked_while_the_other_files_are_broken(self) -> None:
         self.spoil("rules")
         self.spoil("tokens")
         self.out("keys", "revoke", "--id", "bob", "--authorized-keys", "authorized_keys")
         self.until(lambda: self.status("bob") == 401, "the token is refused")
-        self.assertEqual([self.exit_code(agent, "status") for agent in ("ada", "bob")], [0, 7])
+        self.await_only_bob_refused()
         self.assertEqual(self.status("ada"), 200)
 
     def test_a_token_is_revoked_while_the_other_files_are_broken(self) -> None:
@@ -62,7 +67,7 @@ class Reload(program.Case):
             self.assertRegex(self.expect(1, *command).stderr, r"s:\d+: expected")
         for agent in "web", "bob":
             self.until(lambda agent=agent: self.status(agent) == 401, "the token is refused")
-        self.assertEqual([self.exit_code(agent, "status") for agent in ("ada", "bob")], [0, 7])
+        self.await_only_bob_refused()
         self.assertEqual((self.status("ada"), self.exit_code("ada", "health")), (200, 5))
 
     def test_a_broken_file_fails_health_until_it_is_fixed_but_the_server_stays_ready(self) -> None:
