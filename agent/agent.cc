@@ -6,6 +6,7 @@
 
 #include "agent/claims/claim_client.h"
 #include "agent/ephemeral/ephemeral_service.h"
+#include "agent/following/change_backlog.h"
 #include "agent/following/full_follower.h"
 #include "agent/following/interval_follower.h"
 #include "agent/following/partial_follower.h"
@@ -95,8 +96,9 @@ struct Agent::Parts {
   std::unique_ptr<Service> realtime;
   TreeService trees;
   WaitClient waits;
-  const std::array<Service*, 7> services{&ephemeral, presence.get(), realtime.get(), &trees,
-                                         &waits,     &refused,       &values};
+  ChangeBacklog backlog{step, *follower};
+  const std::array<Service*, 8> services{&ephemeral, presence.get(), realtime.get(), &trees,
+                                         &waits,     &refused,       &values,        &backlog};
   bool started = false;
 };
 

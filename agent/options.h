@@ -32,8 +32,9 @@ struct AgentOptions {
   std::string user = {};                         // see Hello
   std::string device = {};
   std::optional<IntervalOptions> interval = {};  // empty: syncs continuously
-  bool accept_new_store = false;  // give up the stored replica for an unrelated store
-  bool assigned_name = false;     // see SessionOptions
+  bool accept_new_store = false;      // give up the stored replica for an unrelated store
+  bool assigned_name = false;         // see SessionOptions
+  bool keeps_change_backlog = false;  // see agent/following/change_backlog.h
   // By pattern: claims that the application got from an earlier agent and has not released.
   std::map<std::string, FenceToken> lost_claims = {};
   // Unrelated callers share the agent, so a write carries only the token that its caller gave.

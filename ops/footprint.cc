@@ -155,6 +155,7 @@ void describe_command(Footprint& touched, const CatchUpCommand& /*catch_up*/) {
 }
 
 // These touch no key.
+void describe_command(Footprint& /*touched*/, const BacklogCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const RealtimeCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const StatusCommand& /*status*/) {}
 void describe_command(Footprint& /*touched*/, const RefusedCommand& /*call*/) {}

@@ -4,6 +4,7 @@
 // files.
 
 #include "base/open_variant_list.h"
+#include "protocol/calls/backlog.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/link.h"
@@ -26,7 +27,7 @@ struct Alternatives<Command>
                       ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
                       StateReplyCommand, SubscriptionCommand, PresenceCommand, RealtimeCommand,
                       TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand, RefusedCommand,
-                      UploadFailedCommand, ResumeCommand> {};
+                      UploadFailedCommand, ResumeCommand, BacklogCommand> {};
 
 template <>
 struct Alternatives<Delivery>

@@ -319,6 +319,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.interval = options.interval;
   core.accept_new_store = options.accept_new_store;
   core.assigned_name = options.assigned_name;
+  core.keeps_change_backlog = options.keeps_change_backlog;
   core.lost_claims = options.lost_claims;
   core.remote_application = options.remote_application;
   parts->sees_worktree = !options.remote_application;

@@ -62,6 +62,7 @@ struct AgentRuntimeOptions {
   std::optional<IntervalOptions> interval = {};       // empty: syncs continuously
   bool accept_new_store = false;                      // see AgentOptions
   bool assigned_name = false;                         // see SessionOptions
+  bool keeps_change_backlog = false;                  // see AgentOptions
   // Each StateChanged goes straight to the application, so its keys count as received.
   bool hands_over_changes = false;
   // Without on_state_request: deliver each StateRequested, and wait for its StateReplyCommand.

@@ -37,13 +37,16 @@ void OnChange::add(std::string key, std::uint64_t revision, const Json& change,
   auto call = [this, one = std::move(waiting)](const std::stop_token&) {
     run(one);
     const std::lock_guard lock(mutex_);
+    if (of_ == Of::kChange && !stopping_) handled_.emplace_back(one.key, one.revision);
     --unfinished_;
+    unfinished_bytes_ -= one.input.size();
     return wake_;
   };
   const std::lock_guard lock(mutex_);
   if (stopping_) return;
   const std::size_t dropped = runs_.add({std::move(call), bytes});
   dropped_ += dropped;
+  unfinished_bytes_ += bytes;
   unfinished_ = unfinished_ + 1 - dropped;
   kill_retired_if_full();
 }
@@ -79,6 +82,16 @@ std::vector<std::pair<std::string, std::string>> OnChange::take_answers() {
 ReceivedCommand OnChange::take_received() {
   const std::lock_guard lock(mutex_);
   return std::exchange(received_, {});
+}
+
+std::vector<std::pair<Key, Revision>> OnChange::take_handled() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(handled_, {});
+}
+
+bool OnChange::has_room() {
+  const std::lock_guard lock(mutex_);
+  return unfinished_ < kQueueMax && unfinished_bytes_ < kQueueBytesMax / 2;
 }
 
 std::vector<Json> OnChange::take_reports() {

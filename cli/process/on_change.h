@@ -49,6 +49,10 @@ class OnChange {
   void add(std::string key, std::uint64_t revision, const Json& change,
            std::optional<ReceivedCommand::Item> received = {});
   [[nodiscard]] ReceivedCommand take_received();
+  // The key and revision of each run that has ended by itself since the last call. Only of changes.
+  [[nodiscard]] std::vector<std::pair<Key, Revision>> take_handled();
+  // True if add() would drop no change to make room for any one record.
+  [[nodiscard]] bool has_room();
   // The answer for this key is no longer needed, so its run is killed if another needs the place.
   void retire(const std::string& key);
   // What is worth telling since the last call: runs that failed, changes that were dropped.
@@ -88,10 +92,12 @@ class OnChange {
   // Guarded by mutex_:
   std::vector<Json> reports_;
   ReceivedCommand received_;
+  std::vector<std::pair<Key, Revision>> handled_;
   std::vector<std::pair<std::string, std::string>> answers_;
-  std::uint64_t dropped_ = 0;        // since the last report
-  std::map<pid_t, Child> children_;  // running, not yet reaped
-  std::size_t unfinished_ = 0;       // changes that wait or run
+  std::uint64_t dropped_ = 0;         // since the last report
+  std::map<pid_t, Child> children_;   // running, not yet reaped
+  std::size_t unfinished_ = 0;        // changes that wait or run
+  std::size_t unfinished_bytes_ = 0;  // of those, and of any that were dropped
   bool stopping_ = false;
 
   HandlerPool runs_;
