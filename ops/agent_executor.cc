@@ -428,17 +428,18 @@ AgentExit AgentExecutor::close() {
   }
   scheduler_.fail_held({Code::kUnavailable, "the agent left before it ran this"});
   link_.release_reads();
-  if (!failure() && runtime_->post(LeaveCommand{.parting = parting_})) {
-    const Clock::time_point deadline = Clock::now() + kLeaveWait;
-    while (link_.state() != Link::kEnded && Clock::now() < deadline) poll(20);
-  }
-  const auto store_failed = [this] { return failure() && failure()->code == Code::kUnknown; };
+  // The end of the link follows the last commit, so only then is it known which writes are stored.
+  const Clock::time_point deadline =
+      options_.data.empty() ? Clock::now() + kLeaveWait : Clock::time_point::max();
+  for (bool posted = false; link_.state() != Link::kEnded && Clock::now() < deadline; poll(20))
+    posted = posted || runtime_->post(LeaveCommand{.parting = parting_});
+  const bool store_failed = runtime_->stopped().code == Code::kUnknown;
   AgentExit exit;
   runtime_->inspect([&](const Agent& agent) {
     exit.outbox = agent.outbox().unanswered();
     exit.submitted = agent.counters().contains("submits");
   });
-  if (store_failed()) {
+  if (store_failed) {
     for (const auto& [id, request] : requests_)
       if (request.is_write && request.unqueued) ++exit.unstored;
   }
@@ -447,8 +448,8 @@ AgentExit AgentExecutor::close() {
   runtime_.reset();
   poll();
   direct_.stop();
-  requests_.abandon(kept, store_failed());
-  reporter_.report_unsettled_offers();
+  requests_.abandon(kept, store_failed, exit.submitted || !options_.data.empty());
+  exit.offers = reporter_.report_unsettled_offers();
 
   Json left = event_json("left", leave_ ? leave_->id : Json());
   left.set("outbox", exit.outbox).set("kept", exit.unstored == 0 && (kept || exit.outbox == 0));

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -46,6 +47,7 @@ struct AgentExit {
   std::uint64_t outbox = 0;    // unacknowledged writes
   std::uint64_t unstored = 0;  // writes that the local store may have lost when it failed
   bool submitted = false;      // at least one write was sent to a coordinator
+  std::set<Key> offers{};      // unsettled, and therefore lost
 };
 
 class AgentExecutor {

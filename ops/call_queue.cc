@@ -51,7 +51,8 @@ bool is_failure(const Json& result) {
 }
 
 CallQueue::CallId CallQueue::add(Result<Request> request, ReplyHandler on_reply, Options options) {
-  calls_.emplace(++last_id_, Call{std::move(on_reply), std::move(options.filter)});
+  Call& call = calls_[++last_id_] = {std::move(on_reply), std::move(options.filter)};
+  call.is_write = request && request->command && is_durable_write(*request->command);
   // The command has a second copy of the values.
   const std::size_t bytes = request ? 2 * json_bytes(request->arguments.json()) : 0;
   Waiting waiting{last_id_, std::move(request), bytes, options.start_by};
@@ -132,7 +133,6 @@ Status CallQueue::submit(CallId id, Request request) {
     const auto* claim = get_if<ClaimCommand>(&*command);
     const bool takes = claim != nullptr && claim->verb == ClaimVerb::kTake;
     if (takes && !takes_claims_) return failed(Code::kUnavailable, "the agent is leaving");
-    call.is_write = is_durable_write(*command);
     const auto* sync = get_if<SyncCommand>(&*command);
     call.changes_keys = call.is_write || (sync != nullptr && sync->min_offers == 0);
     if (takes) claiming_[id] = {claim->pattern, claim->caller};
@@ -230,7 +230,22 @@ void CallQueue::end_waits() {
   }
 }
 
+CallQueue::CallId CallQueue::queued_through() {
+  for (; queued_through_ < last_id_; ++queued_through_)
+    if (const auto next = calls_.find(queued_through_ + 1);
+        next != calls_.end() && next->second.is_write && !next->second.queued)
+      break;
+  return queued_through_;
+}
+
 AgentExit CallQueue::close() {
+  if (!waiting_.empty() && executor_.runtime().keeps_writes())
+    for (std::size_t started = 0; Waiting& call : std::exchange(waiting_, {})) {
+      if (!calls_.at(call.id).is_write) drop(call, {Code::kUnavailable, "the agent is leaving"});
+      start(std::move(call));
+      // Lets the agent empty its command queue.
+      if (++started % 128 == 0) executor_.runtime().inspect([](const Agent&) {});
+    }
   const AgentExit exit = executor_.close();
   waiting_bytes_ = 0;
   for (const Waiting& call : std::exchange(waiting_, {}))

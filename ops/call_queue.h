@@ -67,9 +67,13 @@ class CallQueue {
   void discard(const Json& result, const std::string& caller = {});
   // Abandons the requests for claims and tasks, also future ones, which fail with kUnavailable.
   void end_waits();
-  // Closes the executor and fails every call that has no result.
+  // Closes the executor and fails every call that has no result. With a data directory, the writes
+  // that have not started are stored first.
   AgentExit close();
 
+  [[nodiscard]] CallId last_id() const { return last_id_; }
+  // Every write up to this call is in the outbox or has its result.
+  [[nodiscard]] CallId queued_through();
   [[nodiscard]] std::size_t size() const { return calls_.size(); }
   [[nodiscard]] bool has_waiting_call() const { return !waiting_.empty(); }
   // True while a call that changes keys may be unanswered, or an unwanted claim may be held.
@@ -111,6 +115,7 @@ class CallQueue {
   AgentExecutor& executor_;
   const std::size_t bytes_max_;
   CallId last_id_ = 0;
+  CallId queued_through_ = 0;
   std::unordered_map<CallId, Call> calls_;
   std::deque<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;

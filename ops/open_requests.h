@@ -41,6 +41,7 @@ class OpenRequests {
     return found != open_.end() ? &found->second : nullptr;
   }
   [[nodiscard]] Open& at(RequestId id) { return open_.at(id); }
+  [[nodiscard]] const Open& at(RequestId id) const { return open_.at(id); }
   [[nodiscard]] bool contains(RequestId id) const { return open_.contains(id); }
   [[nodiscard]] bool empty() const { return open_.empty(); }
   [[nodiscard]] auto begin() const { return open_.begin(); }

@@ -453,7 +453,7 @@ class Parser {
     duration(app, "--drain", agent.drain_millis,
              "How long to wait for pending writes after input ends [5s without progress]");
     app.add_flag("--strict", agent.strict,
-                 "Exit with a non-zero code if any operation fails, or a refused write is kept");
+                 "Also fail if a read or claim fails, or a refused write is kept");
     add_parameters(commands_.back(), interval_parameters());
     add_parameters(commands_.back(), partial_replica_parameters());
     std::string footer =

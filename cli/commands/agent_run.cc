@@ -8,6 +8,7 @@
 // output; changes that nobody reads are dropped and reported ("lagged").
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -39,6 +40,9 @@
 #include "ops/json_lines.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
+#include "protocol/calls/backlog.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "protocol/instance.h"
 #include "runtime/agent_runtime.h"
@@ -53,6 +57,13 @@ constexpr std::size_t kLineBytesMax = std::size_t{8} << 20;  // a value, escaped
 constexpr std::size_t kUnreadOutputMax = std::size_t{64} << 20;
 constexpr std::size_t kOutputFull = std::size_t{16} << 20;  // no more input until it is read
 constexpr int kFlushMillis = 2'000;
+
+// A read or a request for a claim may fail without any loss, as when the key or task is not there.
+bool is_work(const Request& request) {
+  const auto* claim = request.command ? get_if<ClaimCommand>(&*request.command) : nullptr;
+  return request.operation->effect != Effect::kRead &&
+         (claim == nullptr || claim->verb != ClaimVerb::kTake);
+}
 
 class AgentProgram {
  public:
@@ -74,6 +85,7 @@ class AgentProgram {
     options.partial = partial;
     options.interval = interval;
     options.accept_new_store = args_.accept_new_store;
+    backlog_.behind = options.keeps_change_backlog = keeps_backlog();
     Environment environment = environment_of(config_);
     environment.emplace_back("WAGGLE_AGENT", args_.id);
     if (!args_.on_state_request.empty())
@@ -86,7 +98,7 @@ class AgentProgram {
           args_.on_proposal, environment, [this] { executor_->wake(); }, OnChange::Of::kProposal);
     auto executor = AgentExecutor::open(
         options, config_.timeout_millis,
-        {.on_event = [this](const Json& event) { out_.add(event); },
+        {.on_event = [this](const Json& event) { on_event(event); },
          .on_notice = [](std::string_view text) { say(text); },
          .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); },
          .on_first_state = [this] { consider_open_proposals(); },
@@ -98,6 +110,7 @@ class AgentProgram {
     if (!config_.timeout_given) executor_->measure_silence();
     executor_->watch(args_.changes);
     say_hello(options);
+    if (on_change_) advance_backlog();
     while (!over_ && !executor_->failure()) turn();
     return leave();
   }
@@ -172,15 +185,17 @@ class AgentProgram {
   }
 
   // Longer than --drain only when the input ended: for what was asked with a time of its own, and
-  // by default for a transfer that makes progress.
+  // by default while answers arrive or a transfer makes progress.
   [[nodiscard]] bool drain_is_over() const {
     if (Clock::now() < *drain_until_) return false;
-    const bool transfers = !args_.drain_millis && executor_->silence() < drain_time();
-    return !(transfers || executor_->has_timed_request()) || signal_ != 0 || reader_gone_;
+    const bool progresses =
+        !args_.drain_millis &&
+        std::min(executor_->silence(), Clock::now() - last_answer_) < drain_time();
+    return !(progresses || executor_->has_timed_request()) || signal_ != 0 || reader_gone_;
   }
 
   [[nodiscard]] bool drained() {
-    return executor_->idle() && (!on_change_ || on_change_->idle()) &&
+    return executor_->idle() && (!on_change_ || on_change_->idle()) && !backlog_.behind &&
            (!on_proposal_ || on_proposal_->idle());
   }
 
@@ -220,21 +235,39 @@ class AgentProgram {
     if (const std::optional<Arguments> call = file_call(*line)) return run_file_call(*call);
     ParsedLine parsed = parse_line(*line, AgentId(args_.id));
     if (!parsed.request) return refuse(parsed.id, parsed.request.error());
-    const auto taken = executor_->submit(*std::move(parsed.request), parsed.id,
-                                         [this](const Reply& reply) { print_reply(reply); });
-    if (!taken) refuse(parsed.id, taken.error());
+    if (const Status taken = submit(*std::move(parsed.request), parsed.id); !taken)
+      refuse(parsed.id, taken.error());
     if (executor_->leave_requested()) begin_drain();
+  }
+
+  Status submit(Request request, const Json& id) {
+    const auto print = [this, work = is_work(request)](const Reply& reply) {
+      print_reply(reply, work);
+    };
+    return to_status(executor_->submit(std::move(request), id, print));
   }
 
   void refuse(const Json& id, const Error& error) {
     Reply reply = error_reply(error, id);
     reply.body.set("line", lines_);
-    print_reply(reply);
+    print_reply(reply, /*is_work=*/true);
   }
 
-  void print_reply(const Reply& reply) {
+  void print_reply(const Reply& reply, bool is_work = false) {
     out_.add(reply.body);
-    if (!reply.ok() && !first_refusal_) first_refusal_ = Error{reply.code, reply.message};
+    if (reply.ok() || reply.code == Code::kNotFound) last_answer_ = Clock::now();
+    if (reply.ok()) return;
+    const Error error{reply.code,
+                      reply.message.empty() ? std::string(to_text(reply.code)) : reply.message};
+    if (!first_refusal_) first_refusal_ = error;
+    if (reply.code == Code::kNotFound || Arguments(reply.body).flag("kept")) return;
+    if (is_work || std::ranges::contains(std::array{Code::kRejected, Code::kDenied, Code::kUnknown},
+                                         reply.code))
+      note_lost_work(error);
+  }
+
+  void note_lost_work(const Error& error) {
+    if (!lost_work_) lost_work_ = error;
   }
 
   // ---- files -----------------------------------------------------------------------------------
@@ -290,8 +323,7 @@ class AgentProgram {
     };
     if (Status stored = *large ? upload_value(*request, **large, store) : Status(); !stored)
       return stored;
-    return to_status(executor_->submit(*std::move(request), id,
-                                       [this](const Reply& reply) { print_reply(reply); }));
+    return submit(*std::move(request), id);
   }
 
   Result<Reply> await_reply(const Json& call, const Json& id) {
@@ -350,16 +382,33 @@ class AgentProgram {
     executor_->poll();
     for (auto* command : {&on_change_, &on_proposal_})
       if (*command)
-        for (const Json& report : (*command)->take_reports()) out_.add(report);
+        for (const Json& report : (*command)->take_reports()) on_event(report);
     if (on_change_)
       if (ReceivedCommand taken = on_change_->take_received(); !taken.items.empty())
         executor_->note_received(std::move(taken));
+    if (on_change_) advance_backlog();
     if (on_proposal_)
       for (const auto& [id, text] : on_proposal_->take_answers()) answer(id, text);
   }
 
+  void on_event(const Json& event) {
+    out_.add(event);
+    const Json& name = *event.find("event");
+    if (name == Json("lagged")) backlog_.behind = keeps_backlog();
+    if (name == Json("on_change_lagged"))
+      note_lost_work({Code::kOverloaded, "changes for --on-change were dropped; use --data"});
+  }
+
   void on_delivery(const Delivery& delivery) {
     show_catch_up(delivery);
+    if (holds_alternative<WriteSettled>(delivery)) last_answer_ = Clock::now();
+    if (const auto* offer = get_if<OfferSettled>(&delivery);
+        offer != nullptr && offer->fate == OfferFate::kRefused)
+      note_lost_work({Code::kRejected, fmt::format("the offer for '{}' was refused: {}",
+                                                   offer->key.value(), offer->text)});
+    if (const auto* page = get_if<ReadDone>(&delivery);
+        page && backlog_.request && page->request == backlog_.request)
+      take_backlog(*page);
     const auto* changed = get_if<StateChanged>(&delivery);
     if (changed == nullptr) return;
     if (on_change_) tell_command(*changed);
@@ -426,14 +475,46 @@ class AgentProgram {
                    [this](const Reply& reply) { out_.add(reply.body); });
   }
 
-  // Of this process only: what waits for the command when the process ends is not kept.
+  [[nodiscard]] bool keeps_backlog() const {
+    return !args_.on_change.empty() && !args_.data.empty();
+  }
+
+  // Tells the agent what the command has finished, and asks for more once it has run out of work.
+  void advance_backlog() {
+    const bool asks = backlog_.behind && !backlog_.request && on_change_->idle();
+    BacklogCommand command{.request = {}, .handled = on_change_->take_handled()};
+    if (!keeps_backlog() || (!asks && command.handled.empty())) return;
+    AgentRuntime& runtime = executor_->runtime();
+    if (asks) backlog_.request = command.request = runtime.next_request();
+    // The queue of a running agent is full only for a moment.
+    while (!runtime.post(command) && runtime.stopped().text.empty())
+      runtime.inspect([](const Agent&) {});
+  }
+
+  void take_backlog(const ReadDone& page) {
+    StateChanged changed;
+    changed.to = page.at;
+    changed.changes = page.changes;
+    changed.cleared =
+        std::erase_if(changed.changes, [](const Change& one) { return one.key.empty(); }) > 0;
+    if (changed.cleared) changed.to.revision = page.changes.front().record->version;
+    backlog_ = {};
+    tell_command(changed);
+    backlog_.behind |= page.more;
+  }
+
+  [[nodiscard]] bool leaves_to_backlog() {
+    return backlog_.behind |= keeps_backlog() && !on_change_->has_room();
+  }
+
   void tell_command(const StateChanged& changed) {
-    if (changed.cleared) {
+    if (changed.cleared && !leaves_to_backlog()) {
       Json cleared = event_json("cleared", {});
       cleared.set("swarm", config_.swarm).set("version", changed.to.revision.value());
       on_change_->add({}, changed.to.revision.value(), cleared);
     }
     for (ReceivedCommand all = received(changed); ReceivedCommand::Item& item : all.items) {
+      if (leaves_to_backlog()) return;
       const Change change{item.key, item.record};
       Json one = event_json("change", {});
       one.add_all(change_json(change));
@@ -479,10 +560,16 @@ class AgentProgram {
       const Outcome& oldest = agent.kept_refusals().front().settled.outcome;
       first_refusal_ = Error{oldest.code, oldest.text};
     });
-    const auto [outbox, not_taken, reached] = executor_->close();
+    std::size_t given_up = on_change_ ? on_change_->stop() : 0;
+    if (on_change_) advance_backlog();
+    const bool has_backlog = kept && keeps_backlog() && (given_up > 0 || backlog_.behind);
+    if (has_backlog) given_up = 0;
+    const auto [outbox, not_taken, reached, offers] = executor_->close();
     if (on_proposal_) (void)on_proposal_->stop();
-    const std::size_t given_up = on_change_ ? on_change_->stop() : 0;
     const bool told = tell_the_rest();
+    if (has_backlog)
+      say(fmt::format("changes for --on-change wait in {} for the next start", args_.data));
+    if (!offers.empty()) say(unsettled_offers_text(offers));
     if (given_up > 0)
       say(fmt::format("{} for --on-change did not finish; allow more time with --drain",
                       counted(given_up, "change")));
@@ -504,9 +591,10 @@ class AgentProgram {
     if (executor_->failure()) return fail(*executor_->failure(), json_);
     if (signal_ != 0) return 128 + signal_;
     if (reader_gone_ || !told || unreadable_) return kExitFailure;
-    if (args_.strict && first_refusal_)
-      return fail({first_refusal_->code, "an operation failed: " + first_refusal_->text}, json_);
-    return (outbox > 0 && !kept) || given_up > 0 ? exit_code(Code::kUnknown) : kExitDone;
+    if ((outbox > 0 && !kept) || !offers.empty() || given_up > 0) return exit_code(Code::kUnknown);
+    if (const auto& failure = args_.strict && first_refusal_ ? first_refusal_ : lost_work_)
+      return fail({failure->code, "an operation failed: " + failure->text}, json_);
+    return kExitDone;
   }
 
   const CommandLine::AgentRun& args_;
@@ -517,6 +605,10 @@ class AgentProgram {
   std::unique_ptr<AgentExecutor> executor_;
   LineBuffer out_;
   std::optional<OnChange> on_change_;
+  struct {
+    bool behind = false;  // --on-change gets changes from the data directory, not as they arrive
+    RequestId request;    // for the next of those; 0: none is open
+  } backlog_;
   std::optional<OnChange> on_proposal_;
   std::map<std::string, Proposal> considered_;  // proposals that it was asked about
 
@@ -529,7 +621,9 @@ class AgentProgram {
   bool over_ = false;
   bool reader_gone_ = false;
   int signal_ = 0;
-  std::optional<Error> first_refusal_;
+  Clock::time_point last_answer_;
+  std::optional<Error> first_refusal_;  // of any operation, for --strict
+  std::optional<Error> lost_work_;      // the first that was refused, invalid or dropped
 };
 
 }  // namespace

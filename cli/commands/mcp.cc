@@ -39,11 +39,12 @@ class McpProgram {
 
   int run() {
     while (signal_ == 0 && !output_closed_ && !runner_.failure() && !drained()) turn();
-    runner_.close();
+    const bool complete = runner_.close();
     const bool flushed = !output_closed_ && output_.flush(kDrainMillis);
     if (runner_.failure()) return fail(*runner_.failure(), false);
     if (signal_ != 0) return 128 + signal_;
-    return flushed ? kExitDone : kExitFailure;
+    if (!flushed) return kExitFailure;
+    return complete ? kExitDone : exit_code(Code::kUnknown);
   }
 
  private:

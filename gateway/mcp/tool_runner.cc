@@ -40,13 +40,7 @@ void ToolRunner::open_agent(std::chrono::milliseconds wait) {
   options_.assigned_name = !instances_.is_chosen(*id);
   auto opened = AgentExecutor::open(
       options_, timeout_millis_,
-      {.on_event =
-           [this](const Json& event) {
-             if (const Json* key = event.find("offer");
-                 key != nullptr && *event.find("event") == Json("unsettled"))
-               unsettled_offers_.emplace(*key->text());
-             notices_.add(event);
-           },
+      {.on_event = [this](const Json& event) { notices_.add(event); },
        .on_notice = log_,
        .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); }});
   if (!opened) {
@@ -57,11 +51,17 @@ void ToolRunner::open_agent(std::chrono::milliseconds wait) {
   calls_.emplace(*executor_);
 }
 
+void ToolRunner::close_agent() {
+  AgentExit exit = calls_->close();
+  lost_.outbox += exit.outbox;
+  lost_.offers.merge(exit.offers);
+}
+
 // Calls that have started get their results from close(). The others wait for the next agent.
 void ToolRunner::give_up_id() {
   log_(fmt::format("another process is agent '{}'; joining as another instance",
                    options_.agent.value()));
-  calls_->close();
+  close_agent();
   calls_.reset();
   executor_.reset();
   for (Pending& pending : pending_) pending.run.note_agent_replaced();
@@ -163,10 +163,10 @@ void ToolRunner::on_delivery(const Delivery& delivery) {
   }
 }
 
-void ToolRunner::close() {
-  if (calls_) calls_->close();
-  if (!unsettled_offers_.empty())
-    log_(cli::unsettled_offers_text(std::exchange(unsettled_offers_, {})));
+bool ToolRunner::close() {
+  if (calls_) close_agent();
+  if (!lost_.offers.empty()) log_(cli::unsettled_offers_text(lost_.offers));
+  if (lost_.outbox > 0) log_(fmt::format("closed with unanswered writes: {}", lost_.outbox));
   const Error stopped = failure().value_or(Error{Code::kUnavailable, "the server is stopping"});
   calls_.reset();
   for (Pending& pending : pending_) {
@@ -174,6 +174,7 @@ void ToolRunner::close() {
     pending.on_result(pending.run.finish(options_.agent, {}), {});
   }
   pending_.clear();
+  return lost_.offers.empty() && lost_.outbox == 0;
 }
 
 }  // namespace waggle::gateway::mcp

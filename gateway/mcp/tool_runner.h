@@ -6,7 +6,6 @@
 #include <list>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "gateway/mcp/results.h"
@@ -33,7 +32,8 @@ class ToolRunner {
   void cancel(const Json& id);
   // Call when fd() is readable, and at least every 100 ms if has_timers().
   void poll();
-  void close();
+  // Returns false if an offer or a write was lost.
+  [[nodiscard]] bool close();
 
   // The agent is empty until an instance has been found.
   [[nodiscard]] const AgentRuntimeOptions& options() const { return options_; }
@@ -52,6 +52,7 @@ class ToolRunner {
   };
 
   void open_agent(std::chrono::milliseconds wait);
+  void close_agent();
   void give_up_id();
   [[nodiscard]] ToolRun::Port port_for(const ToolCall& call, DroppedCalls::Position position);
   void drop(const Pending& pending);
@@ -60,7 +61,7 @@ class ToolRunner {
   AgentRuntimeOptions options_;
   std::int64_t timeout_millis_;
   Log log_;
-  std::set<Key> unsettled_offers_;  // of the agents that have left
+  AgentExit lost_;  // by all agents that have left
   InstanceFinder instances_;
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;

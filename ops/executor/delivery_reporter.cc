@@ -1,6 +1,7 @@
 #include "ops/executor/delivery_reporter.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "features/realtime/calls.h"
 #include "ops/agent_events.h"
@@ -398,9 +399,10 @@ bool DeliveryReporter::offers_full() const {
   return offer_id_bytes_ > kOfferIdBytesMax;
 }
 
-void DeliveryReporter::report_unsettled_offers() const {
+std::set<Key> DeliveryReporter::report_unsettled_offers() const {
   for (const auto& [key, id] : offer_ids_)
     requests_.emit(event_json("unsettled", id).set("offer", key.value()).set("kept", false));
+  return std::views::keys(offer_ids_) | std::ranges::to<std::set>();
 }
 
 Json DeliveryReporter::take_offer_id(const Key& key) {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "ops/call_scheduler.h"
@@ -44,7 +45,8 @@ class DeliveryReporter {
   void pace_watches(AgentRuntime& runtime);
   // The ids that it keeps for pending offers have reached their limit.
   [[nodiscard]] bool offers_full() const;
-  void report_unsettled_offers() const;
+  // Returns their keys.
+  [[nodiscard]] std::set<Key> report_unsettled_offers() const;
 
  private:
   void on(const Alarm& alarm) { callbacks_.on_notice(alarm.text); }

@@ -73,7 +73,7 @@ class Everyday(program.Case):
     def test_a_malformed_line_is_answered_under_its_id(self):
         values = ["NaN", r'"\udce9"', "[" * 100 + "]" * 100, r'{"id":99,"x":"\"},","y":Infinity}']
         events = self.script(*(f'{{"op":"put","key":"id","value":{value}, "id": {n}}}'
-                               for n, value in enumerate(values)), flags=())
+                               for n, value in enumerate(values)), flags=(), code=1)
         self.assertEqual([e.get("id") for e in events if e["event"] == "error"], [0, 1, 2, 3])
 
     def test_strict_exits_with_the_code_of_the_first_failure(self):
@@ -81,7 +81,7 @@ class Everyday(program.Case):
         self.script(put, {"op": "get", "key": "absent"})
         self.script(put, code=4)
         self.script("nonsense", code=1)
-        self.script(put, "nonsense", flags=())
+        self.script(put, "nonsense", flags=(), code=1)
 
     def test_delete_by_prefix_takes_the_prefix_literally(self):
         keys = [f"job/{n}" for n in range(300)] + ["jobs", "j?b/1"]

@@ -243,7 +243,7 @@ UnsettledEvent: A write or an offer was still unanswered when the agent left
   @event agent unsettled
   ...Answer
   kept boolean: True if it is saved in the data directory
-  maybe_kept? boolean: True if the directory failed while saving it, so that it may be there after all
+  maybe_kept? boolean: True if it may still apply: it may have been sent, or the directory failed
   offer? string: The key of the offer
 
 LeftEvent: The last line

@@ -4631,7 +4631,7 @@ export type UnsettledEvent = {
   id?: Json;
   /** True if it is saved in the data directory */
   kept: boolean;
-  /** True if the directory failed while saving it, so that it may be there after all */
+  /** True if it may still apply: it may have been sent, or the directory failed */
   maybe_kept?: boolean;
   /** The key of the offer */
   offer?: string;
