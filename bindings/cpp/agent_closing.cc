@@ -33,7 +33,8 @@ void SwarmAgent::Parts::close(AgentDesk::Deadline deadline) {
   desk->warnings().flush();
   // Once this request is answered, all earlier writes and kept refusals are stored.
   if (!InCallback::here())
-    static_cast<void>(ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
+    static_cast<void>(ask(StatusCommand{}, std::chrono::milliseconds::max(), "closing"));
+  if (!desk->warnings().has_handler() && desk->would_lose_work()) ExitHook::note_lost_work();
   desk->run_as_callback([&] { desk->close(); });
 }
 
@@ -89,13 +90,25 @@ void AgentDesk::drain(Deadline deadline) {
   });
 }
 
-void AgentDesk::report_unsettled() {
+bool AgentDesk::would_lose_work() const {
+  const std::lock_guard lock(mutex_);
+  if (reported_) return false;
+  const auto is_offer = [](const auto& call) { return !call.second.second; };
+  if (!unsettled_offers_.empty() || std::ranges::any_of(offer_calls_, is_offer)) return true;
+  // An agent that is destroyed in a callback stores its last writes afterwards.
+  if (keeps_writes()) return !(draining_ && InCallback::here()) && unstored_writes() > 0;
+  return unanswered_writes() > 0 || !unreceived_.empty() || older_refusal_;
+}
+
+std::set<Key> AgentDesk::report_unsettled() {
   std::unique_lock lock(mutex_);
-  const std::set<Key> offers = std::exchange(unsettled_offers_, {});
+  reported_ = true;
+  std::set<Key> offers = std::exchange(unsettled_offers_, {});
   lock.unlock();
   warnings_->flush();
   warnings_->emit_queued();
   if (!offers.empty()) warnings_->emit(cli::unsettled_offers_text(offers));
+  return offers;
 }
 
 void AgentDesk::close() {
@@ -103,6 +116,10 @@ void AgentDesk::close() {
   std::unique_lock lock(mutex_);
   closed_ = true;
   const std::size_t writes = unanswered_writes();
+  const char* const fate =
+      !keeps_writes()         ? "possibly lost, because there is no usable `data` directory"
+      : unstored_writes() > 0 ? "`data` has yet to store some of them"
+                              : "`data` keeps durable writes for the next start";
   for (const auto& [request, pattern] : releases_) claims.insert(pattern);
   // An offer made in a callback may not have reached the agent core yet.
   for (const auto& [request, call] : offer_calls_)
@@ -112,10 +129,7 @@ void AgentDesk::close() {
   report_unsettled();
   if (writes > 0)
     warnings_->emit(
-        fmt::format("closed with {} unanswered write{}: {}", writes, writes == 1 ? "" : "s",
-                    runtime_->keeps_writes() && runtime_->stopped().text.empty()
-                        ? "`data` keeps durable writes for the next start"
-                        : "possibly lost, because there is no usable `data` directory"));
+        fmt::format("closed with {} unanswered write{}: {}", writes, writes == 1 ? "" : "s", fate));
   if (!claims.empty())
     warnings_->emit(fmt::format(
         "closed without leave(), so the claim on '{}'{} may block other agents until it expires",

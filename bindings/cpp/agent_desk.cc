@@ -25,6 +25,8 @@ namespace {
 constexpr std::size_t kSettledKept = 4'096;
 // So that the held calls do not overflow the agent's command queue.
 constexpr std::size_t kStartedAtOnce = 1'024;
+// How long a call that has timed out still waits for the disk.
+constexpr std::chrono::seconds kStoringTime{10};
 constexpr const char* kCommandQueueFull = "the agent's command queue is full; retry later";
 
 // The request that a delivery answers; 0: none.
@@ -57,6 +59,7 @@ void AgentDesk::adapt(AgentRuntimeOptions& options) {
   // The runtime would post them ahead of the held writes.
   hands_over_changes_ = std::exchange(options.hands_over_changes, false);
   batches_ = options.interval.has_value();
+  has_data_ = !options.data.empty();
   options.on_state_request =
       cli::RunningHandlers::watch(handlers_, std::move(options.on_state_request));
 }
@@ -120,6 +123,7 @@ void AgentDesk::track_call(RequestId request, const Command& command) {
     offer_calls_[request] = {offer->key, !offer->value};
   auto* const open = find_write(request);
   if (open == nullptr) return;
+  open->ephemeral = holds_alternative<EphemeralCommand>(command);
   if (const auto* update = get_if<UpdateCommand>(&command)) open->key = update->key;
   if (const auto* put = get_if<EphemeralCommand>(&command)) open->key = put->key;
   if (const auto* write = get_if<WriteCommand>(&command); write && !write->entries.empty())
@@ -371,8 +375,9 @@ Failure AgentDesk::ended_failure() const {
 // REQUIRES: the mutex is held.
 Failure AgentDesk::unanswered_failure() const {
   return {StatusCode::kUnknown,
-          "the agent ended before this write was answered: it may or may not be committed; with "
-          "`data`, it is resent after a restart and applied once"};
+          "the agent ended before this write was answered: it may or may not be committed; if "
+          "`data` has stored it, it is resent after a restart and applied once" +
+              (link_.text.empty() ? std::string() : ": " + link_.text)};
 }
 
 LinkStatus AgentDesk::status_of(const LinkChanged& link) const {
@@ -442,11 +447,61 @@ Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline
     return failure(StatusCode::kNotFound,
                    "there is no such ticket, or its answer is no longer kept; use on_settled");
   if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
-  return failure(
-      StatusCode::kTimeout,
-      link_.state == LinkState::kAttached
-          ? "the write was not answered in time; it remains queued"
-          : "the write was not answered in time, no coordinator is attached; it remains queued");
+  return std::unexpected(timeout_failure(lock, {request}, "the write was"));
+}
+
+// REQUIRES, up to timeout_failure(): the mutex is held.
+std::vector<RequestId> AgentDesk::open_writes() const {
+  std::vector<RequestId> writes;
+  for (const auto& [id, request] : open_)
+    if (request.is_write) writes.push_back(id);
+  return writes;
+}
+
+bool AgentDesk::is_unstored(RequestId request) const {
+  return open_.contains(request) && open_.at(request).unqueued && !open_.at(request).ephemeral;
+}
+
+std::size_t AgentDesk::unstored_writes() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(open_writes(), std::bind_front(&AgentDesk::is_unstored, this)));
+}
+
+bool AgentDesk::keeps_writes() const {
+  return runtime_->keeps_writes() && link_.code != StatusCode::kUnknown;
+}
+
+// Returns true if each of the writes is in `data` or answered.
+bool AgentDesk::await_storage(std::unique_lock<std::mutex>& lock, std::vector<RequestId> writes,
+                              Deadline deadline) {
+  changed_.wait_until(lock, deadline, [&] {
+    while (!writes.empty() && !is_unstored(writes.back())) writes.pop_back();
+    return writes.empty() || closed_ || link_.code == StatusCode::kUnknown;
+  });
+  return writes.empty() && !closed_ && keeps_writes();
+}
+
+// A write that is held behind another call is not on its way to the disk, so it is not awaited.
+Failure AgentDesk::timeout_failure(std::unique_lock<std::mutex>& lock,
+                                   std::vector<RequestId> writes, std::string_view subject) {
+  const bool any_held =
+      std::erase_if(writes, [this](RequestId id) { return scheduler_.is_held(id); }) > 0;
+  const bool stored = has_data_ && await_storage(lock, std::move(writes),
+                                                 std::chrono::steady_clock::now() + kStoringTime);
+  std::string text = fmt::format("{} not answered in time; still {}", subject,
+                                 stored && !any_held ? "queued in `data`" : "pending in memory");
+  if (link_.state != LinkState::kAttached) text += "; no coordinator is attached";
+  if (!link_.text.empty()) text += ": " + link_.text;
+  return {StatusCode::kTimeout, std::move(text)};
+}
+
+Expected<void> AgentDesk::wait_stored(Deadline deadline) {
+  if (!has_data_) return failure(StatusCode::kRejected, "wait_stored() needs a `data` directory");
+  std::unique_lock lock(mutex_);
+  if (await_storage(lock, open_writes(), deadline)) return {};
+  if (closed_) return std::unexpected(ended_failure());
+  if (keeps_writes()) return failure(StatusCode::kTimeout, "the writes were not stored in time");
+  return failure(StatusCode::kUnknown, "the `data` directory has failed or is gone");
 }
 
 // REQUIRES: the mutex is held.
@@ -464,10 +519,7 @@ Expected<void> AgentDesk::check_refusals() {
 
 Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   std::unique_lock lock(mutex_);
-  std::vector<RequestId> before;
-  before.reserve(open_.writes());
-  for (const auto& [id, request] : open_)
-    if (request.is_write) before.push_back(id);
+  const std::vector<RequestId> before = open_writes();
   // What is answered stays so: each is looked at once, however often somebody wakes this thread.
   std::size_t answered = 0;
   const auto all_answered = [&] {
@@ -482,9 +534,8 @@ Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   changed_.wait_until(lock, deadline, [&] { return all_answered() || none_will_be(); });
   if (all_answered()) return {};
   if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
-  return failure(
-      StatusCode::kTimeout,
-      fmt::format("{} writes were not answered in time; they remain queued", unanswered_writes()));
+  return std::unexpected(
+      timeout_failure(lock, before, fmt::format("{} writes were", unanswered_writes())));
 }
 
 std::size_t AgentDesk::wait_handed_over(Deadline deadline) {

@@ -104,6 +104,7 @@ class AgentDesk {
   [[nodiscard]] Expected<void> wait_all_writes(Deadline deadline);
   // The same, as long as there may be a coordinator that answers. How many are open still.
   std::size_t wait_handed_over(Deadline deadline);
+  [[nodiscard]] Expected<void> wait_stored(Deadline deadline);
   // Fails with the first refusal since the last call that reached neither wait() nor on_settled.
   [[nodiscard]] Expected<void> check_refusals();
   [[nodiscard]] Expected<void> wait_attached(Deadline deadline);
@@ -125,16 +126,19 @@ class AgentDesk {
   // Waits for the answers to all writes and to those releases. From now on, only on_warning is
   // called, because the application may have reset its pointer to the agent.
   void drain(Deadline deadline);
-  // Warns of unreceived refusals and unsettled offers, and forgets them.
-  void report_unsettled();
+  // Warns of unreceived refusals and unsettled offers, and forgets them. Returns the offers.
+  std::set<Key> report_unsettled();
   // Warns of all that is left. No callback starts afterwards.
   void close();
+  // True if ending now would lose a write or an offer that report_unsettled() has not covered.
+  [[nodiscard]] bool would_lose_work() const;
 
  private:
   struct Caller {
     std::function<void(const Delivery&)> tell;
     std::unique_ptr<Delivery> answer;  // for wait()
     Key key{};                         // of a write: its first
+    bool ephemeral = false;
   };
   using Requests = cli::OpenRequests<Caller>;
 
@@ -155,6 +159,14 @@ class AgentDesk {
   [[nodiscard]] Failure unanswered_failure() const;
   [[nodiscard]] LinkStatus status_of(const LinkChanged& link) const;
   [[nodiscard]] bool stays_open(const Requests::Open& write) const;
+  [[nodiscard]] std::vector<RequestId> open_writes() const;
+  [[nodiscard]] bool is_unstored(RequestId request) const;
+  [[nodiscard]] std::size_t unstored_writes() const;
+  [[nodiscard]] bool keeps_writes() const;
+  bool await_storage(std::unique_lock<std::mutex>& lock, std::vector<RequestId> writes,
+                     Deadline deadline);
+  [[nodiscard]] Failure timeout_failure(std::unique_lock<std::mutex>& lock,
+                                        std::vector<RequestId> writes, std::string_view subject);
   // Includes those of earlier processes.
   [[nodiscard]] std::size_t unanswered_writes() const;
 
@@ -168,6 +180,7 @@ class AgentDesk {
   UnloadedValues unloaded_;
   bool hands_over_changes_ = false;
   bool batches_ = false;  // in interval mode
+  bool has_data_ = false;
 
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
@@ -188,6 +201,7 @@ class AgentDesk {
   LinkStatus link_;
   bool current_ = false;  // it holds all that was committed when it was attached
   bool draining_ = false;
+  bool reported_ = false;  // by report_unsettled()
   bool closed_ = false;
 };
 

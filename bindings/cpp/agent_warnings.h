@@ -36,6 +36,8 @@ class AgentWarnings : public std::enable_shared_from_this<AgentWarnings> {
   // Borrows the runtime. Null ends that, and drops all later warnings.
   void connect(AgentRuntime* runtime);
 
+  [[nodiscard]] bool has_handler() const { return on_warning_ != nullptr; }
+
   // ---- These only queue a warning for the agent's thread, so the caller may hold locks.
   void add(Topic topic, const std::string& text);
   // Waits a while for forget_refusal(), if there is a `request`. Then `data` keeps `write`, if set.

@@ -181,6 +181,12 @@ Expected<void> SwarmAgent::flush(std::chrono::milliseconds timeout) {
   return answered ? parts_->desk->check_refusals() : answered;
 }
 
+Expected<void> SwarmAgent::wait_stored(std::chrono::milliseconds timeout) {
+  if (Expected<void> may = may_block("wait_stored()"); !may) return may;
+  const Expected<void> stored = parts_->desk->wait_stored(deadline_after(timeout));
+  return stored ? parts_->desk->check_refusals() : stored;
+}
+
 Expected<std::vector<KeptWrite>> SwarmAgent::refused_writes() {
   return parts_->ask_for<RefusedListed>(RefusedCommand{}, "refused_writes()")
       .transform([](const RefusedListed& listed) {

@@ -14,6 +14,7 @@
 #include "bindings/cpp/proposal_view.h"
 #include "bindings/cpp/subscription_options.h"
 #include "bindings/cpp/swarm_agent_parts.h"
+#include "ops/agent_events.h"
 #include "ops/config/client_settings.h"
 #include "protocol/decision_keys.h"
 #include "runtime/agent_runtime.h"
@@ -161,13 +162,16 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   if (!runtime) return failure_of(runtime);
   parts->runtime = std::move(*runtime);
   const bool stored = !config.data.empty();
-  parts->exit_hook.set(stored, config.drain_timeout, [&open = *parts, stored](auto deadline) {
-    open.desk->release_held_calls();
-    // Without a store it only needs an embedded coordinator for longer, and stays usable.
-    if (!stored) return open.desk->drain(deadline);
-    open.close(deadline);
-    open.runtime->stop({Code::kUnavailable, "the process is exiting"});
-  });
+  parts->exit_hook.set(
+      stored, config.drain_timeout,
+      [&open = *parts, stored](auto deadline) {
+        open.desk->release_held_calls();
+        // Without a store it only needs an embedded coordinator for longer, and stays usable.
+        if (!stored) return open.desk->drain(deadline);
+        open.close(deadline);
+        open.runtime->stop({Code::kUnavailable, "the process is exiting"});
+      },
+      [&desk = *parts->desk] { return desk.would_lose_work(); });
   std::unique_ptr<SwarmAgent> agent(new SwarmAgent(std::move(parts)));
   if (leaders)
     agent->parts_->show_standing(
@@ -225,13 +229,18 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
           parts_->desk->wait_ended(std::max(deadline, deadline_after(kGoodbyeTime)));
       !ended)
     return ended;
-  parts_->desk->run_as_callback([this] { parts_->desk->report_unsettled(); });
+  std::set<Key> offers;
+  parts_->desk->run_as_callback([&] { offers = parts_->desk->report_unsettled(); });
+  const auto check_the_rest = [&]() -> Expected<void> {
+    if (Expected<void> fine = parts_->desk->check_refusals(); !fine || offers.empty()) return fine;
+    return failure(StatusCode::kUnknown, cli::unsettled_offers_text(offers));
+  };
   const std::size_t open = parts_->desk->wait_handed_over(deadline);  // over: nothing changes it
-  if (open == 0) return parts_->desk->check_refusals();
+  if (open == 0) return check_the_rest();
   if (const Error failed = parts_->runtime->stopped(); !failed.text.empty())
     return failure(StatusCode::kUnknown,
                    fmt::format("{} writes were not answered: {}", open, failed.text));
-  if (parts_->runtime->keeps_writes()) return parts_->desk->check_refusals();
+  if (parts_->runtime->keeps_writes()) return check_the_rest();
   return failure(StatusCode::kUnknown,
                  fmt::format("{} writes were not answered, and are not kept without `data`, or "
                              "if that directory is gone; they may or may not be committed",

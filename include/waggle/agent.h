@@ -7,9 +7,9 @@
 //   (*agent)->put("flower/7", "blue");          // at once in this agent's view, and on its way
 //   auto item = (*agent)->get("flower/7");      // item->pending until the coordinator committed it
 //
-// Writes never wait for the network. While no coordinator answers they are kept in order, on disk
-// when `data` is given, and sent when it is back. Reads come from the copy, your own writes
-// included.
+// Writes never wait for the network. While no coordinator answers they are kept in order, and sent
+// when it is back. With `data`, they survive a crash once wait_stored() has returned. Reads come
+// from the copy, your own writes included.
 //
 // Thread-safe, unless said otherwise. Callbacks run on the host's thread, in the order of the
 // revisions, and must not block; they may write. A blocking call within a callback is refused with
@@ -321,7 +321,8 @@ class SwarmAgent {
   // Sends the queued writes, gives back prefetched tasks, and waits up to `drain_timeout` for the
   // answers. Only on_warning runs meanwhile. It does not wait in a callback or if the link is lost.
   // It then warns of unanswered writes, unreceived refusals, unsettled offers and held claims.
-  // Unanswered writes stay in `data`, and may be lost without it.
+  // Unanswered writes stay in `data`, and may be lost without it. If a write or an offer is lost,
+  // and neither leave() nor on_warning has reported that, the process exits with 6 instead of 0.
   //
   // It closes the connection without ending the session, so claims, entities and ephemeral keys
   // remain until they or the session expire. Another process can take the id at once. See leave().
@@ -371,7 +372,12 @@ class SwarmAgent {
                                              std::chrono::milliseconds timeout);
   // Waits until every write so far is answered. If writes were refused since the last flush(), and
   // neither wait() nor on_settled received that, it fails with the first of them.
+  // Like wait(), it lets `data` store the writes before it fails with kTimeout.
   [[nodiscard]] Expected<void> flush(std::chrono::milliseconds timeout);
+  // Waits until every write so far is synced to `data` or answered, which needs no coordinator. It
+  // reports a refused write like flush(). Other failures: kRejected without `data`, kUnknown if
+  // that directory has failed, and kTimeout.
+  [[nodiscard]] Expected<void> wait_stored(std::chrono::milliseconds timeout);
 
   // ---- reading: from the copy, this agent's own writes on top. With `at_least` it waits until the
   // copy holds that revision, which the WriteResult of any agent names (read your writes). Before
@@ -482,8 +488,9 @@ class SwarmAgent {
   [[nodiscard]] Expected<AgentStatus> status();
   // Waits until all writes are answered, unless the link is lost, and ends the session. That frees
   // its id, claims, entities and ephemeral keys at once. What was not answered within `timeout`
-  // stays in `data`; without `data` it is given up, which is the failure kUnknown. It reports a
-  // refused write like flush(), after it has left. Nothing can be written afterwards.
+  // stays in `data`; without `data` it is given up, which is the failure kUnknown, as is an
+  // unsettled offer. It reports a refused write like flush(), after it has left. Nothing can be
+  // written afterwards.
   Expected<void> leave(std::chrono::milliseconds timeout = std::chrono::seconds(2));
 
  private:

@@ -33,7 +33,8 @@ BOOST_AUTO_TEST_CASE(an_agent_reads_its_own_write_before_any_coordinator_has_it)
   // Nobody serves there, and nobody will.
   TempDirectory scratch;
   const auto agent = take(SwarmAgent::open(
-      {.coordinator = "ipc://" + scratch.file("nobody"), .swarm = "bees", .agent = "one"}));
+      {.coordinator = "ipc://" + scratch.file("nobody"), .swarm = "bees", .agent = "one"},
+      printing_warnings()));
   take(agent->put("k", "v"));
   take(agent->counter("n").add(3));
   take(agent->set("s").add("x"));

@@ -168,13 +168,14 @@ BOOST_FIXTURE_TEST_CASE(writes_that_a_new_store_lacks_are_a_warning, Swarm) {
 }
 
 BOOST_FIXTURE_TEST_CASE(warnings_go_escaped_to_standard_error_by_default, Swarm) {
-  auto ada = join(config);
+  auto ada = take(SwarmAgent::open(config));
   std::FILE* const file = std::fopen(scratch.file("stderr").c_str(), "w");
   BOOST_REQUIRE(file != nullptr);
   const int saved = ::dup(STDERR_FILENO);
   ::dup2(::fileno(file), STDERR_FILENO);
   (void)ada->update(
       "k", [](const StateItem&) -> WriteGroup { throw std::runtime_error("a\n\x1b[2Jz"); });
+  BOOST_TEST(!ada->leave(kPatience).has_value());
   ada.reset();
   ::dup2(saved, STDERR_FILENO);
   ::close(saved);

@@ -95,11 +95,33 @@ int wait_for_signal() {
   return sigwait(&wanted, &taken) == 0 ? kOwnCode : 1;
 }
 
+// Returns 0 after a write or an offer that no coordinator gets.
+int end_offline(const std::string& ending) {
+  AgentEvents events;
+  if (ending.contains("warned")) events.on_warning = [](const std::string&) {};
+  auto agent = must(SwarmAgent::open({.coordinator = "ipc://nobody",
+                                      .swarm = "bees",
+                                      .agent = "robot",
+                                      .data = ending.contains("data") ? "robot" : "",
+                                      .drain_timeout = {}},
+                                     events));
+  if (ending.contains("offer")) must(agent->offer("bid", "1"));
+  for (int i = 0; i < 200 && ending.contains("write"); ++i) must(agent->incr("steps"));
+  if (ending.contains("stored")) must(agent->wait_stored(60s));
+  if (ending.contains("flush")) std::cout << agent->flush(0ms).error().text << std::flush;
+  if (ending.contains("leave")) std::cout << agent->leave(0ms).error().text;
+  if (ending.contains("kill")) (void)std::raise(SIGKILL);
+  if (ending.contains("exit")) std::exit(0);
+  if (ending.contains("global")) plain = std::move(agent);
+  return 0;
+}
+
 }  // namespace
 
 int main(int /*count*/, char** arguments) {
   const std::string ending = arguments[1];
   std::ios::sync_with_stdio(false);
+  if (ending.starts_with("offline")) return end_offline(ending);
   open_all(ending);
   if (ending == "fork") return exit_in_child();
   if (ending == "sigwait") return wait_for_signal();

@@ -117,7 +117,11 @@ BOOST_AUTO_TEST_CASE(leaving_or_destruction_warns_once_of_the_unsettled_offers) 
       BOOST_REQUIRE(agent->offer(key, "oak"));
     BOOST_REQUIRE(agent->withdraw("b"));
     BOOST_REQUIRE(agent->synchronize({"a"}, {.timeout = seconds(30)}));
-    if (leaves) BOOST_CHECK(agent->leave() && !warnings.empty());
+    if (leaves) {
+      const auto left = agent->leave();
+      BOOST_CHECK(!left && left.error().code == StatusCode::kUnknown &&
+                  left.error().text == warnings);
+    }
     agent.reset();
     BOOST_CHECK_EQUAL(warnings, "closed with 4 unsettled offers: 'c', 'd', 'e', ...");
   }

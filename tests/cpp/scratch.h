@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <concepts>
+#include <cstdio>
 #include <cstdlib>
 #include <expected>
 #include <filesystem>
@@ -62,9 +63,15 @@ class TempDirectory {
 inline std::unique_ptr<StateSynchronizer> serve(SynchronizerConfig config = {}) {
   return take(StateSynchronizer::open(config));
 }
+// With on_warning, an agent that a test abandons with open writes does not fail the process.
+inline AgentEvents printing_warnings(AgentEvents events = {}) {
+  if (!events.on_warning)
+    events.on_warning = [](const std::string& text) { std::fputs((text + '\n').c_str(), stderr); };
+  return events;
+}
 // Attached, with the state in hand.
 inline std::unique_ptr<SwarmAgent> join(const AgentConfig& config, AgentEvents events = {}) {
-  auto agent = take(SwarmAgent::open(config, std::move(events)));
+  auto agent = take(SwarmAgent::open(config, printing_warnings(std::move(events))));
   take(agent->wait_attached(kPatience));
   return agent;
 }
