@@ -262,7 +262,7 @@ class AgentTest(Case):
         self.ada.withdraw("b")
         self.ada.sync("a")
         with self.assertLogs("waggle", "WARNING") as logged:
-            self.ada.close()
+            self.assertRaisesRegex(waggle.WorkLost, "4 unsettled offers", self.ada.close)
         self.assertEqual([record.getMessage() for record in logged.records],
                          ["ada closed with 4 unsettled offers: 'c', 'd', 'e', ..."])
 

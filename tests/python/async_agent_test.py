@@ -143,7 +143,7 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
             await self.ada.offer(key, 1)
         await self.ada.withdraw("b")
         await self.ada.sync("a")
-        with self.assertLogs("waggle", "WARNING") as logged:
+        with self.assertLogs("waggle", "WARNING") as logged, self.assertRaises(waggle.WorkLost):
             await self.ada.close()
         self.assertEqual([record.getMessage() for record in logged.records],
                          ["ada closed with 4 unsettled offers: 'c', 'd', 'e', ..."])

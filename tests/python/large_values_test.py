@@ -405,11 +405,12 @@ class HeldPutsTest(SwarmCase):
 
     def test_a_held_put_has_the_timestamp_of_its_call(self):
         ada = self.join()
-        release, _ = self.hold_calls(ada, "k")
+        release, oldest = self.hold_calls(ada, "k")
         older = ada.nowait.put("k", "older")
         ada.get("other")  # the agent has noted the calls
         self.out("state", "put", "k", "newer")
         release.set()
+        self.assertRaises(waggle.Conflict, oldest.result, PATIENCE)
         self.assertRaises(waggle.Conflict, older.result, PATIENCE)
         self.assertEqual(self.out("state", "get", "k"), "newer")
 

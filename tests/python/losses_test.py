@@ -47,6 +47,7 @@ class LossesTest(Case):
             self.until(lambda: logs.records, "the warning")
         self.assertEqual(len(logs.records), 1)
         self.assertIn("'note/unseen'", logs.output[0])
+        self.assertRaisesRegex(waggle.WorkLost, "note/unseen", ada.close)
 
     def test_a_refusal_that_nobody_examined_is_kept(self):
         with self.assertLogs("waggle", "WARNING"), self.join(data=self.data) as ada:
@@ -72,6 +73,7 @@ class LossesTest(Case):
             self.server.signal(signal.SIGCONT)
             self.until(lambda: logs.records, "the warning")
         self.assertIn("'note/late'", logs.output[0])
+        self.assertRaisesRegex(waggle.WorkLost, "note/late", ada.close)
 
     def test_a_write_to_a_deleted_directory_fails_and_is_not_called_kept(self):
         ada = self.offline()
@@ -81,7 +83,7 @@ class LossesTest(Case):
         with self.assertRaisesRegex(waggle.WaggleError, "moved, deleted or replaced"):
             ada.put("after", 1)
         with self.assertLogs("waggle", "WARNING") as logs:
-            ada.close()
+            self.assertRaises(waggle.WorkLost, ada.close)
         self.assertIn("its data directory is gone", logs.output[-1])
 
     def test_a_memory_provider_notices_its_deleted_directory(self):

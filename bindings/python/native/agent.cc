@@ -136,6 +136,15 @@ class NativeAgent : public ProcessBound {
                 [page](cli::Request& request) { request.page = Revision(page); });
   }
 
+  // The ticket gets an empty result once the earlier writes are in the outbox or have failed.
+  void await_queued(std::uint64_t ticket) {
+    const CallGate::Pass pass(gate_);
+    if (!is_open()) throw CodedError(Code::kUnavailable, "the agent is closed");
+    (void)held_.release(ticket);
+    awaiting_queued_.emplace(calls_->last_id(), ticket);
+    executor_->wake();
+  }
+
   // These two block, and close() waits for them.
   std::string store(const std::string& key, const py::object& file) {
     return put_arguments(transferred(with_runtime([&](AgentRuntime& runtime, WithoutGil& released) {
@@ -205,6 +214,11 @@ class NativeAgent : public ProcessBound {
       recovered_ = recovered_ || executor_->idle();
       for (const Json& request : state_requests_->take()) emit(request);
     }
+    std::erase_if(awaiting_queued_, [this](const auto& one) {
+      if (one.first > calls_->queued_through()) return false;
+      output_.emplace_back(one.second, "[{}]");
+      return true;
+    });
     return std::exchange(output_, {});
   }
 
@@ -467,6 +481,7 @@ class NativeAgent : public ProcessBound {
   std::optional<cli::CallQueue> calls_;
   std::optional<ReadCache> cache_;
   std::map<std::uint64_t, Batch> batches_;
+  std::multimap<cli::CallQueue::CallId, std::uint64_t> awaiting_queued_;  // to tickets
   HeldWrites held_;
   std::size_t open_bytes_ = 0;  // of the calls in batches_
   std::map<Key, ReceivedCommand::Item> received_;
@@ -487,6 +502,7 @@ void bind_agent(py::module_& module) {
            py::arg("stored") = false)
       .def("announce", &NativeAgent::announce)
       .def("fetch_page", &NativeAgent::fetch_page)
+      .def("await_queued", &NativeAgent::await_queued)
       .def("store", &NativeAgent::store)
       .def("read", &NativeAgent::read)
       .def("join", &NativeAgent::join)

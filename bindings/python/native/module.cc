@@ -1,11 +1,16 @@
 // The module waggle._native. Its interface is declared in waggle/_native.pyi.
 
+#include <cstdlib>
+
 #include "base/glob.h"
 #include "bindings/python/native/plain_calls.h"
 #include "bindings/python/native/support.h"
+#include "memory/forks.h"
 #include "ops/config/client_settings.h"
 #include "ops/durations.h"
+#include "ops/operation.h"
 #include "ops/secret_masking.h"
+#include "protocol/calls/rounds.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::python {
@@ -18,6 +23,25 @@ py::dict user_settings() {
                   "timeout_ms"_a = settings.timeout_given ? settings.timeout_millis : 0,
                   "key"_a = settings.key, "coordinator_key"_a = settings.coordinator_key,
                   "group_keys"_a = settings.group_keys);
+}
+
+// True unless the operation only reads, claims or changes state that is not durable.
+bool is_lasting_work(const std::string& name) {
+  const cli::Operation* const operation = cli::find_operation(name);
+  if (operation == nullptr || operation->only_reads()) return false;
+  const auto example =
+      cli::make_request(*operation, parse_json(operation->example).value_or(Json()));
+  return !example || !example->command || is_durable_write(*example->command) ||
+         holds_alternative<OfferCommand>(*example->command);
+}
+
+// Python's exit handlers can neither see nor change the exit code.
+void fail_at_exit() {
+  on_exit(
+      [](int status, void*) {
+        if (status == 0) exit_now(exit_code(Code::kUnknown));
+      },
+      nullptr);
 }
 
 }  // namespace
@@ -45,6 +69,8 @@ PYBIND11_MODULE(_native, module) {
   module.def("user_settings", &user_settings);
   module.def("mask_secrets",
              [](const std::string& text) { return py::bytes(waggle::cli::mask_secrets(text)); });
+  module.def("is_lasting_work", &is_lasting_work);
+  module.def("fail_at_exit", &fail_at_exit);
   module.def("start_call", &start_call);
   bind_simulation(module);
   bind_agent(module);

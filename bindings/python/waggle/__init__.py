@@ -12,7 +12,7 @@ from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
 from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, PermanentFailure,
                      Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Throttled, Timeout,
-                     Unavailable, UnknownId, Unsupported, WaggleError)
+                     Unavailable, UnknownId, Unsupported, WaggleError, WorkLost)
 from .interval import Interval
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
@@ -30,5 +30,5 @@ __all__ = [
     "Reply", "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
     "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped",
     "TaskTimeout", "Throttled", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",
-    "register_encoder", "value_of",
+    "WorkLost", "register_encoder", "value_of",
 ]

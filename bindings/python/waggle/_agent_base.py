@@ -15,7 +15,7 @@ from . import _native
 from ._callers import new_caller
 from ._feeds import AreaFeed, StateRequestFeed
 from ._pool import Pool, StopEvent
-from ._session import Session, in_handler, log
+from ._session import Results, Session, in_handler, log
 from ._transfers import Check, FileOperations
 from .changes import ChangeFeed, matches_key
 from .claims import Task
@@ -25,7 +25,7 @@ from .interval import Interval
 from .offers import Offers, StateRequest
 from .operations import Operations
 from .realtime import Simulation
-from .values import Call, Duration, Reply, make_call, seconds, value_of
+from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
 
 R = TypeVar("R")
 Path: TypeAlias = str | os.PathLike[str]
@@ -192,10 +192,21 @@ class AgentBase(FileOperations[R]):
         finally:
             wanted.clear()
 
+    def _storage_barrier(self) -> list[Call]:
+        if not self._session.has_data:
+            raise Rejected("wait_stored() needs a data directory; pass data=")
+        return [{"op": "status", "~queued": True}]
+
+    def _check_stored(self, results: Results) -> None:
+        error, self._session.unstored = self._session.unstored, None
+        if error:
+            raise error
+        checked(results[0])
+
     def _no_answer(self) -> Timeout:
         if self._session.link.get("code") == "unsupported":
-            return Timeout(f"{self._session.link['text']}; a write stays queued until then")
-        return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "
+            return Timeout(f"{self._session.link['text']}; a write stays pending until then")
+        return Timeout(f"no answer from {self.endpoint} in time; a write stays pending and "
                        "applies once the coordinator answers and has room (see `waggle health`)")
 
     @contextlib.contextmanager

@@ -41,8 +41,9 @@ class FollowUps:
             if not self._futures[-1].done():
                 self._futures[-1].add_done_callback(lambda _: self.settle(accepted, refused))
                 return
-            error = self._futures.pop()._unretrieved
-            if error and error.reason in _NO_ROOM:
+            future = self._futures.pop()
+            if (error := future._unretrieved) and error.reason in _NO_ROOM:
+                future.exception()  # the failed attempt reports it, so it is not lost
                 refused(error)
                 return
         accepted()

@@ -3,11 +3,15 @@
 import atexit
 import contextlib
 import functools
+import logging
 import multiprocessing.util
 import os
+import sys
 import weakref
 from collections.abc import Callable
 from typing import Protocol
+
+from . import _native
 
 FORKED = "this object was inherited through fork(); open a new one in the child"
 
@@ -23,6 +27,8 @@ class Resource(Protocol):
 _open: dict[int, Resource] = {}
 _reports: dict[object, Callable[[], None]] = {}
 _exiting = False
+# By agent: its first loss of a write or an offer that no exception has reported.
+losses: dict[object, str] = {}
 
 
 def register(resource: Resource) -> None:
@@ -62,15 +68,27 @@ def _close_all() -> None:
             stack.callback(resource.close)
         for key in _reports.copy():
             _report(key)
+    if losses:
+        logging.getLogger("waggle").error("exiting with lost work: %s", next(iter(losses.values())))
+        _native.fail_at_exit()
+
+
+def _fail_worker() -> None:
+    if losses and not sys.exception():
+        with contextlib.suppress(Exception):
+            sys.stdout.flush()
+        os._exit(6)
 
 
 @functools.cache
 def _close_when_worker_exits(pid: int) -> None:
     # A forked multiprocessing worker skips atexit.
     multiprocessing.util.Finalize(None, _close_all, exitpriority=0)
+    multiprocessing.util.Finalize(None, _fail_worker, exitpriority=-1000)
 
 
 def _disown_all() -> None:
+    losses.clear()
     while _open:
         _open.popitem()[1].after_fork()
 

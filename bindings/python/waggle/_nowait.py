@@ -4,9 +4,10 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
+from functools import partial
 from typing import Any, TypeVar
 
-from . import _follow_ups
+from . import _follow_ups, _native
 from ._lifetime import report_later
 from ._session import Results, Session, log
 from ._transfers import FileOperations
@@ -77,9 +78,15 @@ class NoWait(FileOperations[ReplyFuture[Reply]]):
                 if result.get("ok") is not False:
                     future.set_result(Reply(result))
                 elif "kept" in result:  # unanswered at the close, which reports the lost ones
+                    if not result["kept"]:
+                        self._session.unstored = error_from(result)
                     future.set_exception(error_from(result))
                 else:
-                    future.fail(error_from(result), self._reporter(op, key, result))
+                    is_work = _native.is_lasting_work(op)
+                    if is_work and "seq" not in result:
+                        self._session.unstored = self._session.unstored or error_from(result)
+                    future.fail(error_from(result), partial(
+                        self._session.log_failure, f"nowait.{op}", result, key, is_work))
             except BaseException:  # Future catches only Exception
                 log.exception("a future's callback failed")
 
@@ -88,6 +95,3 @@ class NoWait(FileOperations[ReplyFuture[Reply]]):
             follow_ups.add(future)
             self._session.expedite(ticket)
         return future
-
-    def _reporter(self, op: str, key: str | None, result: dict[str, Any]) -> Callable[[], None]:
-        return lambda: self._session.log_failure(f"nowait.{op}", result, key)

@@ -19,7 +19,7 @@ from ._simulation import SimulationThread
 from ._transfers import has_source, stored, with_sources, without_sources
 from ._update import ExactRead, parse_exactly
 from ._uploads import Uploads
-from .errors import Overloaded, Unavailable, WaggleError, error_from
+from .errors import Overloaded, Unavailable, WaggleError, WorkLost, error_from
 from .realtime import Simulation
 from .values import Call, Reply, copied, to_json
 
@@ -121,8 +121,9 @@ class Session:
         # By claim pattern. Each is told the outcome if the application reports that task itself.
         self.open_tasks: dict[str, Callable[[str], None]] = {}
         self.id = self.native.id()
-        self._why_not_kept = ("its data directory is gone" if options["data"]
-                              else "pass data= to keep them")
+        self.has_data = bool(options["data"])
+        self.unstored: WaggleError | None = None  # of a nowait write, until wait_stored() raises it
+        self._loss_key = object()  # outlives the session in _lifetime.losses
         self._batches_writes = "sync_every" in options
         self._tickets = itertools.count(1)
         self._waiting: dict[int, Callable[[Results], object]] = {}
@@ -194,11 +195,14 @@ class Session:
         self._exact.discard(ticket)
         self.native.abandon(ticket)
 
-    def discard(self, results: Results) -> None:
-        """Handles the results of a caller that gave up: releases claims, logs refusals."""
+    def discard(self, results: Results, raised: bool = False) -> None:
+        """Handles the results of a caller that gave up: releases claims, logs refusals.
+
+        `raised` means that the caller gets an exception for them.
+        """
         for result in results:
             if result.get("ok") is False and "seq" in result:
-                self.log_failure("a queued write", result)
+                self.log_failure("a queued write", result, is_work=not raised)
             elif result.get("ok") is False and result["code"] in _REFUSALS:
                 self.log_failure("a call", result)
             if result.get("granted"):
@@ -207,7 +211,8 @@ class Session:
                     release["checkpoint"] = result["checkpoint"]["value"]
                 self.send(release)
 
-    def log_failure(self, what: str, result: Mapping[str, Any], key: str | None = None) -> None:
+    def log_failure(self, what: str, result: Mapping[str, Any], key: str | None = None,
+                    is_work: bool = False) -> None:
         """Logs a failure that no caller receives. The log record has the result in `reply`."""
         if self.forked:
             return
@@ -216,8 +221,19 @@ class Session:
             self._unreceived.append(
                 dict(op="refused_keep", incarnation=result["incarnation"], seq=result["seq"]))
         key = result.get("returned_key") or key or result.get("key")
-        log.warning("%s: %s%s failed: %s: %s", self.id, what, f" of '{key}'" if key else "",
-                    result["code"], error_from(result), extra={"reply": Reply(result)})
+        subject = f"{what} of '{key}'" if key else what
+        is_kept = "seq" in result and self.has_data and not self.closing
+        self._warn(f"{self.id}: {subject} failed: {result['code']}: {error_from(result)}",
+                   is_loss=is_work and not is_kept, reply=Reply(result))
+
+    def _warn(self, text: str, is_loss: bool = True, **extra: object) -> None:
+        if is_loss:
+            _lifetime.losses.setdefault(self._loss_key, text)
+        log.warning("%s", text, extra=extra)
+
+    def raise_loss(self) -> None:
+        if text := _lifetime.losses.pop(self._loss_key, None):
+            raise WorkLost(text)
 
     def listen(self, listener: Listener, on: bool = True) -> None:
         with self._listening:
@@ -287,6 +303,9 @@ class Session:
     def _submit_now(self, ticket: int, calls: list[Call], from_handler: bool,
                     is_stored: bool = False) -> bool:
         """Returns False if a value must be stored first."""
+        if calls and "~queued" in calls[0]:
+            self.native.await_queued(ticket)
+            return True
         if not calls or "~page" not in calls[0]:
             return self.native.submit(ticket, calls, to_json, from_handler, is_stored)
         page = calls[0].pop("~page")
@@ -371,11 +390,11 @@ class Session:
             _lifetime.unregister(self)
             if count := len(self._unsettled_offers):
                 first = ", ".join(map(repr, self._unsettled_offers[:3]))
-                log.warning("%s closed with %d unsettled offer%s: %s%s", self.id, count,
-                            "s" if count > 1 else "", first, ", ..." if count > 3 else "")
+                self._warn(f"{self.id} closed with {count} unsettled offer{'s' * (count > 1)}: "
+                           f"{first}{', ...' * (count > 3)}")
             if not event["kept"]:
-                log.warning("%s closed with %d unacknowledged writes; %s", self.id,
-                            event["outbox"], self._why_not_kept)
+                why = "its data directory is gone" if self.has_data else "pass data= to keep them"
+                self._warn(f"{self.id} closed with {event['outbox']} unacknowledged writes; {why}")
         if (on_connected := self.on_connected) and self.connected:
             self.on_connected = None
             on_connected()

@@ -40,15 +40,25 @@ class Agent(AgentBase[Reply]):
     def close(self) -> None:
         """Waits for pending writes until 5 s pass without progress, and leaves the swarm.
 
-        This releases all claims.
+        This releases all claims. Raises WorkLost if a write or an offer was lost.
         """
         self._session.close()
+        self._session.raise_loss()
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *exception: object) -> None:
-        self.close()
+    def __exit__(self, kind: object = None, *exception: object) -> None:
+        self._session.close()
+        if kind is None:
+            self._session.raise_loss()
+
+    def wait_stored(self) -> None:
+        """Waits until the earlier writes are synced to `data`, which needs no coordinator.
+
+        Raises the first failure since the last call that kept a `nowait` write from being stored.
+        """
+        self._check_stored(self._run(self._storage_barrier()))
 
     def get(self, key: str, default: Any = None) -> Any:
         """Reads a value from the replica, including this agent's own writes."""
@@ -313,7 +323,7 @@ class Agent(AgentBase[Reply]):
                 connected.wait(0.002)
                 connected.clear()
         except BaseException:
-            self.close()
+            self._session.close()
             raise
         if self._on_state_request:
             self._spawn(self._answer_rounds, self._on_state_request)

@@ -58,14 +58,21 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                 connected.clear()
                 self._session.pump()
         except BaseException:
-            await self.close()
+            await self._close()
             raise
         finally:
             self._session.on_connected = None
         return self
 
     async def close(self) -> None:
-        """Waits up to 5 s for pending writes, releases all claims and leaves the swarm."""
+        """Waits up to 5 s for pending writes, releases all claims and leaves the swarm.
+
+        Raises WorkLost if a write or an offer was lost.
+        """
+        await self._close()
+        self._session.raise_loss()
+
+    async def _close(self) -> None:
         if self._session.closed:
             return
         loop = self._attach()
@@ -88,8 +95,15 @@ class AsyncAgent(AgentBase[Async[Reply]]):
     async def __aenter__(self) -> Self:
         return await self.connect()
 
-    async def __aexit__(self, *exception: object) -> None:
-        await self.close()
+    async def __aexit__(self, kind: object = None, *exception: object) -> None:
+        await (self.close() if kind is None else self._close())
+
+    async def wait_stored(self) -> None:
+        """Waits until the earlier writes are synced to `data`, which needs no coordinator.
+
+        Raises the first failure since the last call that kept a `nowait` write from being stored.
+        """
+        self._check_stored(await self._run(self._storage_barrier()))
 
     async def get(self, key: str, default: Any = None) -> Any:
         """Reads a value from the replica, including this agent's own writes."""

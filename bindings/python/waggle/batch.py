@@ -95,5 +95,5 @@ class Batch(FileOperations[None]):
         vars(self).pop("results", None)  # it may have been read within the block
         failures = [result for result in self._results if result.get("ok") is False]
         if failures:
-            session.discard(failures[1:])
+            session.discard(failures[1:], raised=True)
             checked(failures[0])

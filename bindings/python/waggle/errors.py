@@ -91,6 +91,11 @@ class UnknownId(Rejected, NotFound):
     """A write names a task or proposal that does not exist."""
 
 
+class WorkLost(WaggleError):
+    """The agent has closed, and a write or an offer was lost. Such a write may have applied."""
+    code = "unknown"
+
+
 class Unsupported(WaggleError):
     """This coordinator or process lacks the feature."""
     code = "unsupported"
