@@ -155,6 +155,9 @@ def session_row(held: Probe, restart: Check, outage: Check | None = None,
 # These are probed at each exit, before any cell waits for a session to time out.
 RELEASABLE = (tasks, claim, ephemeral_key, Holder.entities, Holder.has_session)
 
+# Each program loses its offer. Python raises WorkLost, and C++ examines the result of leave().
+LOSS_CODES = {"close": {"cpp": 0, "typescript": 6}, "scope": {"cpp": 6, "typescript": 6}}
+
 refusal_reported = reported("'taken'.*denied")
 offer_reported = reported("1 unsettled offer.*bid")
 claim_lost = both(reported("claim_lost.*lock|claim on 'lock' was lost"), ends(claim))
@@ -211,7 +214,8 @@ class Endings(Scene):
             holder.process.send("prefetch", "upload", "edit", "write", "end")
             holder.process.close_input()
             code = holder.process.wait()
-            holder.expect(lambda: code == (ending == "exception"), f"exit code {code}", wait=False)
+            expected = 1 if ending == "exception" else LOSS_CODES[ending].get(holder.language, 1)
+            holder.expect(lambda: code == expected, f"exit code {code}", wait=False)
             holder.left_behind = {held: held(holder) for held in RELEASABLE}
         for holder in holders:
             self.check_column(holder)

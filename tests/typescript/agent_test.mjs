@@ -1,6 +1,7 @@
 // The package against a real coordinator.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { aborted, PATIENCE, scenario, take, until, withProgram } from "./fixture.mjs";
@@ -231,6 +232,7 @@ await scenario("exiting warns of the unsettled offers too", async (swarm) => {
   await withProgram(swarm, "1m", statements, async (child) => {
     child.stdin.write("\n");
     assert.match((await child.stderr.toArray()).join(""), /1 unsettled offer: 'k'/);
+    assert.equal(child.exitCode ?? (await once(child, "exit"))[0], 6);
   });
 });
 

@@ -130,13 +130,15 @@ export class Agent extends Client {
   static async connect(options: AgentOptions): Promise<Agent> {
     const agent = new Agent(options);
     await agent.start();
-    const { closed, report } = agent.connection;
+    const { closed, report, reportLoss } = agent.connection;
     onAbort(
       closed,
       runAtExit(() => {
-        for (const kind of ["offer", "claim"] as const) agent.reportLeft(kind, report);
+        agent.reportLeft("offer", reportLoss);
+        agent.reportLeft("claim", report);
         for (const { key, pending } of agent.texts.values())
-          if (pending) report(new WaggleError(`the program exited with unsaved edits of '${key}'`));
+          if (pending)
+            reportLoss(new WaggleError(`the program exited with unsaved edits of '${key}'`));
       }),
     );
     return agent;
@@ -372,7 +374,7 @@ export class Agent extends Client {
     const tasks = [...this.openTasks.values()];
     for (const text of this.texts.values()) this.longWrites.add(text.saved());
     await super.close();
-    this.reportLeft("offer", (error) => this.warn(error));
+    this.reportLeft("offer", (error) => this.warn(error, this.connection.reportLoss));
     await this.returnTasks(tasks, this.membership.latest!.headers);
     if (!(await this.membership.leave())) this.reportLeft("claim", (error) => this.warn(error));
   }
@@ -518,8 +520,8 @@ export class Agent extends Client {
   }
 
   /** An exception from onError must not interrupt the caller. */
-  private warn(error: Error): void {
-    Promise.resolve(error).then(this.connection.report).catch(ignore);
+  private warn(error: Error, report = this.connection.report): void {
+    Promise.resolve(error).then(report).catch(ignore);
   }
 
   /** A change counts as received only when the application takes it. */

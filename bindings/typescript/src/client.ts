@@ -74,7 +74,9 @@ export class Client extends Operations {
     super();
     this.connection = new Connection(options);
     this.calls = new ClientCalls(this.connection);
-    this.openWrites = new OpenWrites(this.connection.report, (quota) => this.calls.sendLast(quota));
+    this.openWrites = new OpenWrites(this.connection.reportLoss, (quota) =>
+      this.calls.sendLast(quota),
+    );
     this.uploads = new Uploads(this.connection);
   }
 

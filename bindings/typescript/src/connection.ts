@@ -3,6 +3,7 @@
 import { Scope } from "./cancellation.js";
 import { Rejected } from "./errors.js";
 import { EventStreams } from "./event_stream.js";
+import { failAtExit } from "./interrupts.js";
 import { Link } from "./link.js";
 import { LongRequests } from "./long_requests.js";
 import { Servers } from "./servers.js";
@@ -41,6 +42,8 @@ export class Connection {
   readonly longRequests: LongRequests;
   readonly streams: EventStreams;
   readonly report: (error: unknown) => void;
+  /** For a lost write or offer. Without onError, the process then does not exit with 0. */
+  readonly reportLoss: (error: unknown) => void;
 
   constructor(options: ClientOptions) {
     this.timeout = millis(options.timeout ?? "10s");
@@ -55,6 +58,7 @@ export class Connection {
     this.longRequests = new LongRequests(this.servers, limit);
     this.streams = new EventStreams(this.servers, this.longRequests);
     this.report = options.onError ?? ((error) => console.error("waggle:", error));
+    this.reportLoss = options.onError ?? ((error) => (failAtExit(), this.report(error)));
   }
 
   /** Ends all requests. Later calls throw `reason`. */

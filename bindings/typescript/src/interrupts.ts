@@ -3,6 +3,7 @@
 
 interface NodeProcess {
   readonly pid: number;
+  exitCode?: number | string | undefined;
   prependListener(signal: string, listener: (signal: string) => void): void;
   off(signal: string, listener: (signal: string) => void): void;
   listenerCount(signal: string): number;
@@ -33,6 +34,15 @@ export function runAtExit(action: () => void): () => void {
   return () => {
     if (atExit.delete(action) && atExit.size === 0) process?.off?.("exit", onExit);
   };
+}
+
+/** Turns the exit code 0 into 6. It also works while the process exits. */
+export function failAtExit(): void {
+  runAtExit(failExit);
+}
+
+function failExit(): void {
+  if (process) process.exitCode ||= 6;
 }
 
 function onSignal(signal: string): void {
