@@ -43,9 +43,9 @@ class RemedyCase(program.Case):
         process.signal(signal.SIGTERM)
         self.assertEqual(process.wait(), 0, process.messages)
 
-    def leave(self, agent):
+    def leave(self, agent, code=0):
         agent.close_input()
-        self.assertEqual(agent.wait(), 0, agent.messages)
+        self.assertEqual(agent.wait(), code, agent.messages)
 
     def restart(self, server, *arguments, **options):
         self.stop(server)

@@ -266,7 +266,8 @@ class RoundsAndProposals(RemedyCase):
             agent = self.attached_agent("ada")
             agent.ask(op="offer", key="jobs", value=value, crdt="counter", **hints)
             self.expect(code, "sync", "jobs")
-            self.leave(agent)
+            agent.wait_for("offer_settled", again=True)
+            self.leave(agent, code=1 if code else 0)
             return int(self.get("jobs"))
 
         self.assertEqual([run(42), run(3, code=4), run(3, total="since_start")], [42, 42, 45])

@@ -1,5 +1,6 @@
 """An agent in each language. Each has a swarm of its own, with an administrator named boss."""
 
+import contextlib
 import itertools
 import json
 import pathlib
@@ -108,7 +109,10 @@ def run_in_python(testbed, name, topic, rows):
     with (testbed.python_agent("boss", swarm) as boss,
           testbed.python_agent(name, swarm, observer=name == "observer",
                                **topic.python_options) as agent):
-        return [outcome_in_python(row, boss if row.by_boss else agent) for row in rows]
+        outcomes = [outcome_in_python(row, boss if row.by_boss else agent) for row in rows]
+        with contextlib.suppress(waggle.WorkLost):  # the rows may leave an offer standing
+            agent.close()
+        return outcomes
 
 
 def run_in_typescript(testbed, name, topic, rows, rejoins):
