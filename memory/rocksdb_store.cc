@@ -368,7 +368,9 @@ Status Store::erase_queued(std::uint64_t first, std::uint64_t end, bool compact)
   (void)batch.DeleteRange(database_->family(kDetachedFamily), from, to);
   const rocksdb::Status status = database_->write_once({}, batch);
   if (!status.ok()) return failed(Code::kUnavailable, options_.path + ": " + status.ToString());
-  return compact || is_empty({}, {}) ? database_->compact(kDetachedFamily) : Status();
+  // The later values come first, because a scan is slow to pass the erased ones.
+  compact = compact || (is_empty(to, {}) && is_empty({}, from));
+  return compact ? database_->compact(kDetachedFamily) : Status();
 }
 
 CommitResult Store::commit(const Batch& batch) {

@@ -213,6 +213,69 @@ std::size_t blobs_in_step(std::span<const rocksdb::BlobMetaData> files, std::uin
   return count;
 }
 
+static_assert(ROCKSDB_MAJOR != 8 || ROCKSDB_MINOR == 0 || ROCKSDB_MINOR >= 7,
+              "RocksDB 8.1 to 8.6 can lose rows when it compacts a damaged table; upgrade it");
+
+// Before 8.7, an iterator that applies range deletions can lose a read error and go on without the
+// rest of that level (https://github.com/facebook/rocksdb/pull/11782 and 11786). One that ignores
+// them reports every error. So the rows come from such an iterator, and an ordinary one only tells
+// which of them a range deletion has removed.
+class CheckedIterator {
+ public:
+  CheckedIterator(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
+                  rocksdb::ReadOptions options, bool backward)
+      : backward_(backward) {
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 807
+    for (bool same_state = false; !same_state;) {
+      const rocksdb::SequenceNumber before = db.GetLatestSequenceNumber();
+      options.ignore_range_deletions = false;
+      live_.reset(db.NewIterator(options, family));
+      options.ignore_range_deletions = true;
+      rows_.reset(db.NewIterator(options, family));
+      same_state = options.snapshot != nullptr || db.GetLatestSequenceNumber() == before;
+    }
+#else
+    rows_.reset(db.NewIterator(options, family));
+#endif
+  }
+
+  // Both return null at the end, or after an error.
+  const rocksdb::Iterator* first(const rocksdb::Slice& begin) {
+    backward_ ? rows_->SeekToLast() : rows_->Seek(begin);
+    return skip_deleted();
+  }
+  const rocksdb::Iterator* next() {
+    step(*rows_);
+    if (live_) step(*live_);
+    return skip_deleted();
+  }
+  [[nodiscard]] rocksdb::Status status() const {
+    return live_ && rows_->status().ok() ? live_->status() : rows_->status();
+  }
+
+ private:
+  void step(rocksdb::Iterator& iterator) const { backward_ ? iterator.Prev() : iterator.Next(); }
+  // Positive if `live_` is beyond the current row.
+  [[nodiscard]] int lead() const {
+    return live_->Valid() ? live_->key().compare(rows_->key()) * (backward_ ? -1 : 1) : 1;
+  }
+  const rocksdb::Iterator* skip_deleted() {
+    for (bool sought = false; rows_->Valid(); step(*rows_), sought = true) {
+      if (!live_ || lead() == 0) return rows_.get();
+      // A seek also repeats a read that has failed for `live_` alone.
+      if (!sought || lead() < 0)
+        backward_ ? live_->SeekForPrev(rows_->key()) : live_->Seek(rows_->key());
+      if (!live_->status().ok()) break;
+      if (lead() == 0) return rows_.get();
+    }
+    return nullptr;
+  }
+
+  const bool backward_;
+  std::unique_ptr<rocksdb::Iterator> rows_;
+  std::unique_ptr<rocksdb::Iterator> live_;  // null if `rows_` applies the range deletions
+};
+
 }  // namespace
 
 const DatabaseKind& coordinator_database() {
@@ -541,19 +604,31 @@ void RocksdbDatabase::resume() {
 Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begin,
                              std::string_view end, const Visit& visit,
                              const rocksdb::Snapshot* at) {
+  const auto each = [&](std::string_view key, std::string_view value) {
+    return visit(key, value).transform([] { return true; });
+  };
+  return walk(family_name, begin, end, Walk::kBulk, each, at);
+}
+
+Status RocksdbDatabase::walk(
+    std::string_view family_name, std::string_view begin, std::string_view end, Walk mode,
+    const std::function<Result<bool>(std::string_view, std::string_view)>& visit,
+    const rocksdb::Snapshot* at) {
   if (family(family_name) == nullptr) return {};
   rocksdb::ReadOptions options;
   options.snapshot = at;
-  options.fill_cache = false;
-  options.readahead_size = std::size_t{1} << 20;
+  options.fill_cache = mode != Walk::kBulk;
+  if (mode == Walk::kBulk) options.readahead_size = std::size_t{1} << 20;
+  const rocksdb::Slice lower = slice(begin);
   const rocksdb::Slice upper = slice(end);
+  if (mode == Walk::kBackward && !begin.empty()) options.iterate_lower_bound = &lower;
   if (!end.empty()) options.iterate_upper_bound = &upper;
-  const std::unique_ptr<rocksdb::Iterator> row(db_->NewIterator(options, family(family_name)));
-  for (row->Seek(slice(begin)); row->Valid(); row->Next())
-    if (Status done = visit(row->key().ToStringView(), row->value().ToStringView()); !done)
-      return done;
-  // A damaged block ends an iteration as the last row does; only the status tells.
-  if (!row->status().ok()) return std::unexpected(read_error(family_name, row->status()));
+  CheckedIterator rows(*db_, family(family_name), options, mode == Walk::kBackward);
+  for (const rocksdb::Iterator* row = rows.first(lower); row != nullptr; row = rows.next()) {
+    const Result<bool> more = visit(row->key().ToStringView(), row->value().ToStringView());
+    if (!more || !*more) return to_status(more);
+  }
+  if (!rows.status().ok()) return std::unexpected(read_error(family_name, rows.status()));
   return {};
 }
 

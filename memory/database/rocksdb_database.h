@@ -109,6 +109,14 @@ class RocksdbDatabase {
   // that moment, null: of now.
   [[nodiscard]] Status scan(std::string_view family, std::string_view begin, std::string_view end,
                             const Visit& visit, const rocksdb::Snapshot* at = nullptr);
+  // kBulk is forward too, but reads ahead and bypasses the cache.
+  enum class Walk { kBulk, kForward, kBackward };
+  // As scan(), but `visit` can also return false to stop. Every scan of a store goes through here.
+  // If a table cannot be read, it fails before it omits a row or visits an outdated one.
+  [[nodiscard]] Status walk(
+      std::string_view family, std::string_view begin, std::string_view end, Walk mode,
+      const std::function<Result<bool>(std::string_view key, std::string_view value)>& visit,
+      const rocksdb::Snapshot* at);
   // Fails with kNotFound if there is no such row.
   [[nodiscard]] Result<std::string> get(std::string_view family, std::string_view key,
                                         const rocksdb::Snapshot* at = nullptr);

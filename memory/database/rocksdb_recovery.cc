@@ -78,27 +78,24 @@ std::string incoming_prefix(RocksdbDatabase& database, const rocksdb::Snapshot* 
 
 Status read_logs(RocksdbDatabase& database, const rocksdb::Snapshot* at, const VisitEntry& visit) {
   if (!database.has_log()) return {};
-  rocksdb::ReadOptions options;
-  options.snapshot = at;
-  const std::unique_ptr<rocksdb::Iterator> row(
-      database.db().NewIterator(options, database.family(kLogFamily)));
   const std::string incoming = incoming_prefix(database, at);
-  for (row->SeekToFirst(); row->Valid();) {
+  for (std::string from;;) {
     // A swarm's first row is its bounds.
-    const std::string key = row->key().ToString();
-    if (!incoming.empty() && key.starts_with(incoming)) {
-      row->Seek(key + '\xff');
-      continue;
-    }
+    std::string key;
+    const auto take = [&](std::string_view row, std::string_view) {
+      key = row;
+      return false;
+    };
+    Status found = database.walk(kLogFamily, from, {}, RocksdbDatabase::Walk::kForward, take, at);
+    if (!found || key.empty()) return found;
+    from = key + '\xff';
+    if (!incoming.empty() && key.starts_with(incoming)) continue;
     const auto first = store_keys::read_state(key);
     if (!first || !first->key.empty())
       return std::unexpected(database.damaged(
           kLogFamily, "'" + stored_rows::shown(key) + "' belongs to no operation log"));
     if (Status read = read_log(SwarmLog(database, first->swarm, at), visit); !read) return read;
-    row->Seek(key + '\xff');
   }
-  if (!row->status().ok()) return std::unexpected(database.read_error(kLogFamily, row->status()));
-  return {};
 }
 
 // The key's current record, or null if it was removed. Releases the item.

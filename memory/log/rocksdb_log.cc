@@ -1,6 +1,5 @@
 #include "memory/log/rocksdb_log.h"
 
-#include <memory>
 #include <utility>
 
 #include <fmt/format.h>
@@ -69,40 +68,31 @@ Result<std::optional<LogBounds>> SwarmLog::bounds() const {
 }
 
 Result<LogPosition> SwarmLog::end(const LogPosition& start) const {
-  const std::string first = entry_key(just_after(start));
-  const rocksdb::Slice lower(first);
-  rocksdb::ReadOptions options = read_;
-  options.iterate_lower_bound = &lower;
-  const std::unique_ptr<rocksdb::Iterator> row(
-      database_.db().NewIterator(options, database_.family(kLogFamily)));
-  row->SeekForPrev(prefix_ + '\xff');
-  if (!row->status().ok()) return std::unexpected(database_.read_error(kLogFamily, row->status()));
-  return row->Valid() ? position_of(row->key().ToStringView()) : start;
+  Result<LogPosition> last = start;
+  const auto take = [&](std::string_view key, std::string_view) {
+    last = position_of(key);
+    return false;
+  };
+  const Status read = database_.walk(kLogFamily, entry_key(just_after(start)), prefix_ + '\xff',
+                                     RocksdbDatabase::Walk::kBackward, take, read_.snapshot);
+  return read ? last : std::unexpected(read.error());
 }
 
 Status SwarmLog::seek(const LogPosition& after, const Visit& visit) const {
-  const std::string limit = prefix_ + '\xff';
-  const rocksdb::Slice upper(limit);
-  rocksdb::ReadOptions options = read_;
-  options.iterate_upper_bound = &upper;
-  const std::unique_ptr<rocksdb::Iterator> row(
-      database_.db().NewIterator(options, database_.family(kLogFamily)));
   std::uint64_t offset = 0;  // no entry ends at 0
-  for (row->Seek(entry_key(just_after(after))); row->Valid(); row->Next()) {
-    const Result<LogPosition> position = position_of(row->key().ToStringView());
+  const auto each = [&](std::string_view key, std::string_view value) -> Result<bool> {
+    const Result<LogPosition> position = position_of(key);
     if (!position) return std::unexpected(position.error());
-    Result<LogEntry> entry = decode_entry(row->value().ToStringView());
+    Result<LogEntry> entry = decode_entry(value);
     if (!entry)
       return damaged(
           fmt::format("at revision {}: {}", position->revision.value(), entry.error().text));
     if (offset != 0 && entry->offset != offset) return damaged(gap_text(offset));
     offset = position->offset;
-    const Result<bool> more = visit(*position, *entry);
-    if (!more) return std::unexpected(more.error());
-    if (!*more) break;
-  }
-  if (!row->status().ok()) return std::unexpected(database_.read_error(kLogFamily, row->status()));
-  return {};
+    return visit(*position, *entry);
+  };
+  return database_.walk(kLogFamily, entry_key(just_after(after)), prefix_ + '\xff',
+                        RocksdbDatabase::Walk::kForward, each, read_.snapshot);
 }
 
 Status SwarmLog::read_after(const LogPosition& after, const Visit& visit) const {

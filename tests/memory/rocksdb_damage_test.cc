@@ -1,13 +1,16 @@
 // Damage to the files of a store is reported, or everything that was acknowledged is there. What
 // the write-ahead log can't notice of itself, the marker does.
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
+#include <fmt/format.h>
 
 #include "memory/database/head_marker.h"
 #include "memory/database/rocksdb_database.h"
@@ -319,6 +322,93 @@ BOOST_FIXTURE_TEST_CASE(a_flush_is_noted_while_the_database_is_open, Damaged) {
   for (int i = 0; i < 2000 && read_file(database() + "/CHECK") == before; ++i)
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   BOOST_TEST(read_file(database() + "/CHECK") != before);
+}
+
+namespace {
+
+// One family in two levels of several tables each. The upper level overwrites and deletes rows.
+struct Levels : Scratch {
+  explicit Levels(bool deletes_ranges) {
+    BOOST_REQUIRE(RocksdbDatabase::make(path, provider_database(), settings));
+    const auto opened = open(RocksdbDatabase::Access::kWrite);
+    rocksdb::DB& db = opened->db();
+    rocksdb::ColumnFamilyHandle* const family = opened->family("values");
+    for (const int level : {6, 5}) {
+      for (int first = 100; first < 340; first += 60) {
+        for (int number = first; number < first + 60; ++number) {
+          const std::string key = std::to_string(number);
+          if (level == 5 && number % 3 == 0) continue;
+          expected[key] = fmt::format("{:>1000}", level);
+          BOOST_REQUIRE(db.Put({}, family, key, expected[key]).ok());
+          if (level == 6 || number % 7 != 0) continue;
+          expected.erase(key);
+          BOOST_REQUIRE(db.Delete({}, family, key).ok());
+        }
+        // The snapshot keeps the deleted rows in the table that has their range deletion.
+        const rocksdb::Snapshot* const snapshot = db.GetSnapshot();
+        if (deletes_ranges && level == 5) {
+          const std::string from = std::to_string(first + 10);
+          const std::string to = std::to_string(first + 45);
+          expected.erase(expected.lower_bound(from), expected.lower_bound(to));
+          BOOST_REQUIRE(db.DeleteRange({}, family, from, to).ok());
+        }
+        BOOST_REQUIRE(opened->flush());
+        rocksdb::CompactionOptions uncompressed;
+        uncompressed.compression = rocksdb::kNoCompression;
+        const std::string flushed = opened->files_of("values").levels.at(0).files.at(0).name;
+        BOOST_REQUIRE(db.CompactFiles(uncompressed, family, {flushed}, level).ok());
+        db.ReleaseSnapshot(snapshot);
+      }
+    }
+  }
+  [[nodiscard]] std::unique_ptr<RocksdbDatabase> open(RocksdbDatabase::Access access) const {
+    return RocksdbDatabase::open(path, provider_database(), settings,
+                                 RocksdbDatabase::Recovery::kStrict, access)
+        .value();
+  }
+  // Returns false if the damage was reported. The rows before that must be right too.
+  [[nodiscard]] bool reads_whole(RocksdbDatabase& opened, RocksdbDatabase::Walk mode) const {
+    std::vector<std::pair<std::string, std::string>> rest(expected.begin(), expected.end());
+    if (mode != RocksdbDatabase::Walk::kBackward) std::ranges::reverse(rest);
+    const auto visit = [&](std::string_view key, std::string_view value) {
+      BOOST_REQUIRE(!rest.empty() && rest.back().first == key && rest.back().second == value);
+      rest.pop_back();
+      return true;
+    };
+    const Status read = opened.walk("values", {}, {}, mode, visit, nullptr);
+    BOOST_REQUIRE(read ? rest.empty() : read.error().code == Code::kCorrupt);
+    return read.has_value();
+  }
+
+  const std::string path = root() + "/db";
+  const DatabaseOptions settings{1 << 20, 64, nullptr};
+  std::map<std::string, std::string> expected;
+};
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(a_scan_reports_a_damaged_block_before_it_omits_a_row_or_returns_an_old_one) {
+  using enum RocksdbDatabase::Walk;
+  for (const bool deletes_ranges : {false, true}) {
+    const Levels levels(deletes_ranges);
+    const auto intact = levels.open(RocksdbDatabase::Access::kRead);
+    for (const auto mode : {kBulk, kForward, kBackward})
+      BOOST_TEST(levels.reads_whole(*intact, mode));
+    std::size_t tables = 0;
+    for (const rocksdb::LevelMetaData& level : intact->files_of("values").levels) {
+      for (const rocksdb::SstFileMetaData& table : level.files) {
+        ++tables;
+        for (std::size_t at = 100; at + 3'000 < table.size; at += 8'000) {
+          flip_bit(levels.path + table.name, at);
+          const auto damaged = levels.open(RocksdbDatabase::Access::kRead);
+          for (const auto mode : {kBulk, kForward, kBackward})
+            BOOST_TEST(!levels.reads_whole(*damaged, mode), table.name << " at " << at);
+          flip_bit(levels.path + table.name, at);
+        }
+      }
+    }
+    BOOST_TEST(tables >= 4U);
+  }
 }
 
 BOOST_FIXTURE_TEST_CASE(a_missing_database_is_never_an_empty_store, Damaged) {
