@@ -293,8 +293,14 @@ void Sequence::insert(std::uint64_t at, std::string_view content, const SpanDot&
   Place place = behind(at, view);
   Place known = next_known(place, view);
   // An append also follows deleted units, because its author's next edit may count positions in an
-  // older version that has them.
+  // older version that has them. It passes a group or chunk at once if it has seen all of it.
   for (; view.appends() && tree_.at(known) != nullptr; known = next_known(place, view)) {
+    const auto& group = tree_.root()[known.group];
+    const std::size_t last = view.sees_all(group.sum.newest) ? group.node->size() - 1 : known.chunk;
+    if (const auto& chunk = (*group.node)[last]; view.sees_all(chunk.sum.newest)) {
+      place = {known.group, last, chunk.node->spans.size()};
+      continue;
+    }
     const SequenceSpan& deleted = *tree_.at(known);
     std::uint32_t units = deleted.rising ? 1 : deleted.count;
     while (units < deleted.count && view.sees(deleted.dot_of(units))) ++units;

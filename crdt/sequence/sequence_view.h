@@ -27,6 +27,7 @@ class SequenceView {
     return dot.revision == own_.revision && dot.index == own_.index;
   }
   [[nodiscard]] bool sees(const SpanDot& dot);
+  [[nodiscard]] bool sees_all(const NewestDots& dots);
   [[nodiscard]] bool appends() const { return author_.appends; }
 
   // The next units of a span, from one on, that are all visible to the author or all not; what
@@ -52,7 +53,6 @@ class SequenceView {
 
  private:
   [[nodiscard]] bool visible(const SequenceSpan& span, std::uint32_t unit);
-  [[nodiscard]] bool sees_all(const NewestDots& dots);
   // Of a dot beyond author_.seen that is not own().
   [[nodiscard]] bool sees_of(std::uint32_t writer, std::uint64_t revision, std::uint64_t seq);
   void count_all();
