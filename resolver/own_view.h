@@ -3,9 +3,9 @@
 // A key as an agent shows it: the committed record with its own writes that are not in it yet. What
 // was made of many is remembered, so that one more of them costs one and not all of them again.
 
-#include <map>
+#include <cstddef>
+#include <optional>
 #include <tuple>
-#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -19,11 +19,17 @@ namespace waggle {
 
 class OwnView {
  public:
-  explicit OwnView(AgentId agent) : agent_(std::move(agent)) {}
+  // Borrows the next write that touches the key.
+  void add(const Mutation& write) { writes_.push_back(&write); }
+  // Starts the list of writes again. What was computed is used again if they begin as before.
+  void clear() {
+    writes_.clear();
+    compared_ = 0;
+  }
+  [[nodiscard]] bool empty() const { return writes_.empty(); }
 
-  // `committed`: null where there is none. `writes`: those that touch the key, in their order.
-  [[nodiscard]] RecordPtr of(const Key& key, const RecordPtr& committed,
-                             const std::vector<const Mutation*>& writes);
+  // `committed`: null where there is none. The agent and the key must be the same in every call.
+  [[nodiscard]] RecordPtr of(const AgentId& agent, const Key& key, const RecordPtr& committed);
 
  private:
   // Of a write all that may change while it waits. A rebuilt write gets a new timestamp.
@@ -32,13 +38,15 @@ class OwnView {
     RecordPtr committed;
     std::vector<Name> writes;
     Record record;
+    std::vector<Writer> newest = {};  // of `writes`, for each incarnation
   };
 
   [[nodiscard]] static Name name_of(const Mutation& write);
-  void add(const Key& key, const Mutation& write, Shown& shown) const;
+  static void apply(const AgentId& agent, const Key& key, const Mutation& write, Shown& shown);
 
-  const AgentId agent_;
-  std::map<Key, Shown> remembered_;
+  std::vector<const Mutation*> writes_;
+  std::size_t compared_ = 0;  // so many of them are known to be those in `remembered_`
+  std::optional<Shown> remembered_;
 };
 
 }  // namespace waggle

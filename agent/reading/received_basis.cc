@@ -23,6 +23,13 @@ bool has_units(const Record& record, const Op& edit) {
   return sequence != nullptr && sequence->size() > 0;
 }
 
+// The empty path stands for the whole key.
+struct RemovedFields : std::set<std::vector<std::string>> {
+  void add(const Pending& write, const Entry& entry) {
+    if (write.hoped_for() && is_removal(entry.op)) insert(field_path(entry.op));
+  }
+};
+
 }  // namespace
 
 bool is_condition(const Entry& entry) {
@@ -37,11 +44,12 @@ bool depends_on_version(const Entry& entry) {
 
 Revision ReceivedVersions::counted_at(const Entry& entry) const {
   const std::vector<std::string>& path = field_path(entry.op);
-  if (view_.outbox().has_removal(entry.key))
-    for (const Pending* write : view_.outbox().hoped_for(entry.key))
-      if (const Op& op = write->entry_of(entry.key)->op;
-          is_removal(op) && is_within(path, field_path(op)))
+  if (view_.outbox().has_removal(entry.key)) {
+    const auto& removed = view_.outbox().summarize<RemovedFields>(entry.key);
+    for (std::size_t depth = 0; depth <= path.size(); ++depth)
+      if (removed.contains(path | std::views::take(depth) | std::ranges::to<std::vector>()))
         return {};
+  }
   const auto found = keys_.find(entry.key);
   const Received* const base =
       found != keys_.end() ? found->second.base_of(path, false) : find(entry);

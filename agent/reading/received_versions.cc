@@ -172,7 +172,6 @@ void ReceivedVersions::tick() {
   if (now < sweep_at_) return;
   sweep_at_ = now + kSweepEvery;
   values_.sweep(now);
-  view_.drop_unused_cache();
   prune_by_ = std::min(prune_by_, now + kAbsenceKeptFor);
   if (now >= prune_by_) prune();
   while (!listings_.empty() && now - listings_.back().made > kAbsenceKeptFor) {

@@ -29,18 +29,30 @@ void set_last_put(ReceivedState& received, const OwnThrough& put) {
     state->last_put = put;
 }
 
+bool is_shown_commit(const Pending& write) {
+  return write.in_view() && write.committed;
+}
+
+bool is_uncommitted_overwrite(const Pending& write, const Op& op) {
+  return write.in_view() && !write.committed && overwrites(op);
+}
+
 }  // namespace
 
 // A restore can undo the own writes that a read has shown, and keep the record underneath them.
 void ReceivedVersions::note_overlay(const Key& key, Received& received) const {
-  for (const Pending* write : view_.outbox().overlay(key)) {
-    if (view_.in_replica(*write, key)) continue;
-    const Entry& entry = *write->entry_of(key);
-    if (write->committed && write->decided_at)
-      note_commit(entry, *write->decided_at, received);
-    else if (overwrites(entry.op))
+  const Outbox& outbox = view_.outbox();
+  const auto& puts = view_.unreflected<is_uncommitted_overwrite>(key);
+  // The last of those hides the version, and with it the commits before it.
+  const Pending* put = puts.empty() ? nullptr : puts.back();
+  for (const Pending* write : view_.unreflected<is_shown_commit>(key)) {
+    if (put != nullptr && outbox.place_of(*put) < outbox.place_of(*write)) {
       received.version = {};
+      put = nullptr;
+    }
+    note_commit(*write->entry_of(key), write->decided_at.value_or(Revision()), received);
   }
+  if (put != nullptr) received.version = {};
 }
 
 // An earlier state counts again if the later ones are taken back.

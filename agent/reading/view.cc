@@ -8,8 +8,36 @@
 
 #include "base/json/json_document.h"
 #include "protocol/work_keys.h"
+#include "resolver/own_view.h"
 
 namespace waggle::agent_core {
+namespace {
+
+// Applies the writes for which kWanted holds; a summary for Outbox::summarize().
+template <auto kWanted>
+struct Projection : OwnView {
+  void add(const Pending& write, const Entry& entry) {
+    // Only the coordinator can apply a write to a task that exists, so just a new task is shown.
+    if (std::invoke(kWanted, write) &&
+        !(is_task_key(entry.key.value()) &&
+          (!empty() || changes_task(write.mutation.entries.front().op))))
+      OwnView::add(write.mutation);
+  }
+  RecordPtr on(const Replica& replica, const AgentId& agent, const Key& key) {
+    const RecordPtr committed = replica.find(key);
+    return committed && is_task_key(key.value()) ? committed : of(agent, key, committed);
+  }
+};
+
+bool is_shown_overwrite(const Pending& write, const Op& op) {
+  return write.in_view() && overwrites(op);
+}
+
+bool differs_from_view(const Pending& write) {
+  return write.in_view() != is_expected(write);
+}
+
+}  // namespace
 
 bool overwrites(const Op& op) {
   const auto* put = std::get_if<PutOp>(&op);
@@ -25,16 +53,18 @@ bool changes_task(const Op& op) {
   return document && document->find("state") != nullptr;
 }
 
-// In a partial replica, a group stays in the overlay until all of its keys have arrived.
-bool View::in_replica(const Pending& write, const Key& key) const {
-  return write.decided_at && write.decided_at <= follower_.cursor_of(key);
+bool is_expected(const Pending& write) {
+  return write.hoped_for() && (write.committed || !write.answered);
+}
+
+bool is_hidden(const Pending& write) {
+  return write.hoped_for() && !write.in_view();
 }
 
 const Pending* View::hiding_write(const Key& key) const {
-  for (const Pending* write : outbox_.overlay(key) | std::views::reverse) {
+  for (const Pending* write : unreflected<is_shown_overwrite>(key) | std::views::reverse) {
     const Mutation& mutation = write->mutation;
-    const auto entry = std::ranges::find(mutation.entries, key, &Entry::key);
-    if (in_replica(*write, key) || !overwrites(entry->op)) continue;
+    const Entry* const entry = write->entry_of(key);
     const Cursor seen{mutation.context.epoch, revision_seen(mutation, *entry)};
     if (!seen.epoch) return nullptr;
     if (seen.epoch != replica().cursor().epoch) return write;
@@ -57,29 +87,24 @@ const Pending* View::hiding_write(const Key& key) const {
 }
 
 RecordPtr View::find(const Key& key) const {
-  RecordPtr durable = with(key, outbox_.overlay(key));
+  RecordPtr durable =
+      outbox_.summarize<Projection<&Pending::in_view>>(key, follower_.cursor_of(key))
+          .on(replica(), agent_, key);
   return durable ? durable : ephemeral_.find(key);
 }
 
-RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes,
-                     const Pending* also) const {
-  std::vector<const Mutation*> mutations;
-  mutations.reserve(writes.size());
-  for (const Pending* pending : writes)
-    if (pending == also || !in_replica(*pending, key)) mutations.push_back(&pending->mutation);
-  // Only the coordinator can apply a write to a task that exists, so just a new task is shown.
-  if (is_task_key(key.value())) {
-    if (RecordPtr committed = replica().find(key)) return committed;
-    std::erase_if(mutations,
-                  [](const Mutation* one) { return changes_task(one->entries.front().op); });
-    if (!mutations.empty()) mutations.erase(mutations.begin() + 1, mutations.end());
-  }
-  if (!own_view_) own_view_.emplace(agent_);
-  return own_view_->of(key, replica().find(key), mutations);
+RecordPtr View::expected(const Key& key) const {
+  const std::optional<Revision> held = follower_.cursor_of(key);
+  // Usually that is the view, which need not be computed twice.
+  if (unreflected<differs_from_view>(key).empty())
+    return outbox_.summarize<Projection<&Pending::in_view>>(key, held).on(replica(), agent_, key);
+  return outbox_.summarize<Projection<is_expected>>(key, held).on(replica(), agent_, key);
 }
 
-void View::drop_unused_cache() const {
-  if (outbox_.empty()) own_view_.reset();
+RecordPtr View::with(const Key& key, const Pending& write) const {
+  Projection<[](const Pending&) { return true; }> one;
+  one.add(write, *write.entry_of(key));
+  return one.on(replica(), agent_, key);
 }
 
 std::vector<Change> View::list(const KeyScan& scan) const {

@@ -11,7 +11,6 @@
 #include "agent/following/follower.h"
 #include "agent/writing/outbox.h"
 #include "base/key_scan.h"
-#include "resolver/own_view.h"
 
 namespace waggle::agent_core {
 
@@ -19,6 +18,10 @@ namespace waggle::agent_core {
 [[nodiscard]] bool overwrites(const Op& op);
 // True if this write to a task's key reports on the task, retries it or cancels it.
 [[nodiscard]] bool changes_task(const Op& op);
+// True for a write that is in the view or waits for its condition, unless it was refused.
+[[nodiscard]] bool is_expected(const Pending& write);
+// True for a write that is left out of the view until its condition is known to hold.
+[[nodiscard]] bool is_hidden(const Pending& write);
 
 class View {
  public:
@@ -33,24 +36,27 @@ class View {
   [[nodiscard]] RecordPtr find(const Key& key) const;
   // The live keys of the scan, in ascending order even if it is reversed.
   [[nodiscard]] std::vector<Change> list(const KeyScan& scan) const;
-  // The committed record with those of the writes that it does not reflect, and with `also`.
-  [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes,
-                               const Pending* also = nullptr) const;
+  // The committed record with the writes for which is_expected() holds.
+  [[nodiscard]] RecordPtr expected(const Key& key) const;
+  // The committed record with one write, even if the replica has passed it.
+  [[nodiscard]] RecordPtr with(const Key& key, const Pending& write) const;
   // The pending put or delete that hides newer commits of the key from the view, or null.
   [[nodiscard]] const Pending* hiding_write(const Key& key) const;
   [[nodiscard]] bool has_pending_write(const Key& key) const;
   // True if the key can be read before any state has arrived.
   [[nodiscard]] bool known_locally(const Key& key) const;
-  // Frees the values that were computed for writes which have all left the outbox.
-  void drop_unused_cache() const;
-  [[nodiscard]] bool in_replica(const Pending& write, const Key& key) const;
+  // Outbox::select() of the writes that the replica does not reflect. In a partial replica, a group
+  // stays in the overlay until all of its keys have arrived.
+  template <auto kWanted>
+  [[nodiscard]] const std::vector<const Pending*>& unreflected(const Key& key) const {
+    return outbox_.select<kWanted>(key, follower_.cursor_of(key));
+  }
 
  private:
   const Follower& follower_;
   const Outbox& outbox_;
   const EphemeralCopy& ephemeral_;
   const AgentId agent_;
-  mutable std::optional<OwnView> own_view_;  // a cache
 };
 
 }  // namespace waggle::agent_core

@@ -130,7 +130,7 @@ void OfferBases::resume_reports(const ResumeEntry& entry) {
 
 OwnThrough OfferBases::last_own_write(const Key& key) const {
   const Outbox& outbox = view_.outbox();
-  const std::vector<const Pending*> pending = outbox.hoped_for(key);
+  const std::vector<const Pending*>& pending = outbox.hoped_for(key);
   if (!pending.empty()) return {pending.back()->mutation.incarnation, pending.back()->mutation.seq};
   return outbox.last() ? OwnThrough{outbox.incarnation(), outbox.last()} : OwnThrough{};
 }
@@ -157,7 +157,7 @@ void OfferBases::assign(const OfferCommand& command, Offer& offer) {
   offer.based_on = base.based_on;
   offer.basis = base.basis;
   if (base.based_on || command.base) return;
-  const std::vector<const Pending*> pending = view_.outbox().hoped_for(command.key);
+  const std::vector<const Pending*>& pending = view_.outbox().hoped_for(command.key);
   offer.basis.creates = !pending.empty() && grows(pending.back()->entry_of(command.key)->op);
 }
 

@@ -21,16 +21,23 @@ std::vector<Key> tree_key_patterns(const std::string& name) {
   return keys;
 }
 
+bool is_undecided(const Pending& write) {
+  return write.conditional && is_hidden(write);
+}
+
+bool is_queued_creation(const Pending& write) {
+  return write.hoped_for() && !write.answered && tree::creates_node(write.mutation.entries);
+}
+
 // The first conditional write to the key that is not in the view but may still commit, or null.
 const Pending* undecided_write(const View& view, const Key& key) {
-  for (const Pending* write : view.outbox().hoped_for(key))
-    if (write->conditional && !write->in_view() && !view.in_replica(*write, key)) return write;
-  return nullptr;
+  const std::vector<const Pending*>& writes = view.unreflected<is_undecided>(key);
+  return writes.empty() ? nullptr : writes.front();
 }
 
 std::optional<std::string> value_if_committed(const View& view, const Key& key) {
   if (undecided_write(view, key) == nullptr) return std::nullopt;
-  const RecordPtr record = view.with(key, view.outbox().hoped_for(key));
+  const RecordPtr record = view.expected(key);
   const auto* value = record && record->live() ? std::get_if<Register>(&*record->value) : nullptr;
   return value != nullptr ? value->bytes : std::string();
 }
@@ -46,9 +53,8 @@ void mark_edits_of_pending_nodes(const View& view, std::vector<Entry>& entries) 
   const bool is_new = tree::creates_node(entries);
   for (Entry& entry : entries)
     for (const Key& place : tree::needed_places(entry, is_new))
-      for (const Pending* write : view.outbox().hoped_for(place))
-        if (!write->answered && tree::creates_node(write->mutation.entries) &&
-            (!is_new || write->mutation.incarnation != view.outbox().incarnation()))
+      for (const Pending* write : view.outbox().select<is_queued_creation>(place))
+        if (!is_new || write->mutation.incarnation != view.outbox().incarnation())
           entry.metadata[tree::kNeedsNode] = "true";
 }
 

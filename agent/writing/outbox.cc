@@ -65,9 +65,18 @@ void Outbox::begin() {
   lines_[incarnation_].order = next_order_++;
 }
 
+void Outbox::invalidate(const Place& place, const Pending& pending) const {
+  for (const Entry& entry : pending.mutation.entries)
+    if (const auto found = by_key_.find(entry.key); found != by_key_.end())
+      for (auto& [type, kept] : found->second.summaries)
+        if (kept.writes > 0 && place <= found->second.writes[kept.writes - 1]->first)
+          kept.writes = 0;
+}
+
 void Outbox::index(const Writes::value_type& write) {
+  invalidate(write.first, write.second);
   for (const Entry& entry : write.second.mutation.entries) {
-    auto& writes = by_key_[entry.key];
+    auto& writes = by_key_[entry.key].writes;
     const auto at = std::ranges::lower_bound(writes, write.first, {}, &Writes::value_type::first);
     if (at != writes.end() && *at == &write) continue;
     writes.insert(at, &write);
@@ -76,10 +85,11 @@ void Outbox::index(const Writes::value_type& write) {
 }
 
 void Outbox::unindex(const Writes::value_type& write) {
+  invalidate(write.first, write.second);
   for (const Entry& entry : write.second.mutation.entries) {
     const auto found = by_key_.find(entry.key);
     if (found == by_key_.end()) continue;
-    auto& writes = found->second;
+    auto& writes = found->second.writes;
     const auto at = std::ranges::lower_bound(writes, write.first, {}, &Writes::value_type::first);
     if (at == writes.end() || *at != &write) continue;
     writes.erase(at);
@@ -165,6 +175,7 @@ void Outbox::update_rows(Revision stored, std::vector<Row>& rows) {
 void Outbox::decide(const Place& place, Pending& pending, Revision at) {
   if (pending.decided_at) decided_.erase({*pending.decided_at, place});
   pending.decided_at = at;
+  invalidate(place, pending);
   decided_.insert(decided_.end(), {at, place});
 }
 
@@ -334,30 +345,11 @@ Outbox::Place Outbox::before(Incarnation incarnation, Seq seq) const {
   return {line->second.order, Seq(seq.value() - 1)};
 }
 
-std::vector<const Pending*> Outbox::overlay(const Key& key) const {
-  return touching(key, [](const Pending& pending) { return pending.in_view(); });
-}
-
-std::vector<const Pending*> Outbox::hoped_for(const Key& key) const {
-  return touching(key, [](const Pending& pending) {
-    return pending.in_view() || (!pending.answered && !pending.void_write());
-  });
-}
-
-std::vector<const Pending*> Outbox::touching(const Key& key, bool (*wanted)(const Pending&)) const {
-  std::vector<const Pending*> writes;
-  const auto found = by_key_.find(key);
-  if (found == by_key_.end()) return writes;
-  writes.reserve(found->second.size());
-  for (const Writes::value_type* write : found->second)
-    if (wanted(write->second)) writes.push_back(&write->second);
-  return writes;
-}
-
 std::vector<Pending*> Outbox::writes_of(const Key& key) {
   std::vector<Pending*> writes;
-  for (const Pending* write : touching(key, [](const Pending&) { return true; }))
-    writes.push_back(const_cast<Pending*>(write));
+  if (const auto found = by_key_.find(key); found != by_key_.end())
+    for (const Writes::value_type* write : found->second.writes)
+      writes.push_back(const_cast<Pending*>(&write->second));
   const auto place = [this](const Pending* write) { return place_of(*write); };
   for (auto p = unanswered_.begin(); p != unanswered_.end() && *p <= left_view_; ++p) {
     Pending& write = pending_.at(*p);
@@ -394,10 +386,14 @@ std::set<Key> Outbox::overlaid_keys() const {
 }
 
 void Outbox::for_each(const std::function<void(Pending&)>& visit) {
-  for (auto& [place, pending] : pending_) visit(pending);
+  for (auto& [place, pending] : pending_) {
+    visit(pending);
+    invalidate(place, pending);
+  }
 }
 
 void Outbox::store_again(const Pending& pending, std::vector<Row>& rows) const {
+  invalidate(place_of(pending), pending);
   if (!stores_rows_) return;
   const Line& line = lines_.at(pending.mutation.incarnation);
   rows.emplace_back(OutboxRow{pending.mutation.incarnation, pending.mutation.seq, line.order,

@@ -15,12 +15,14 @@
 // of a later one is sent before the earlier one is answered.
 
 #include <algorithm>
+#include <any>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
+#include <typeindex>
 #include <utility>
 #include <vector>
 
@@ -99,6 +101,8 @@ struct Pending {
   [[nodiscard]] bool in_view() const {
     return !intent.superseded && (committed || (!conditional && !stale_token && !withdrawn()));
   }
+  // The same, or its condition waits for its answer.
+  [[nodiscard]] bool hoped_for() const { return in_view() || (!answered && !void_write()); }
 };
 
 class Outbox {
@@ -179,10 +183,24 @@ class Outbox {
   [[nodiscard]] const Pending* last_unanswered(
       const std::function<bool(const Pending&)>& wanted) const;
 
-  // Writes that touch a key and are in the view, in order.
-  [[nodiscard]] std::vector<const Pending*> overlay(const Key& key) const;
-  // The same with those whose condition waits for its answer, as if it held.
-  [[nodiscard]] std::vector<const Pending*> hoped_for(const Key& key) const;
+  // Passes the writes to a key in order to Summary::add(write, entry), and keeps the result, so
+  // that the next call costs only the writes that were added since. Any other change starts again
+  // with Summary::clear(). Leaves out the writes that a replica at revision `held` reflects; all
+  // callers with one type of summary must agree on that. Valid until the outbox changes.
+  template <typename Summary>
+  [[nodiscard]] Summary& summarize(const Key& key, std::optional<Revision> held = {}) const;
+  // The writes to a key for which kWanted(write) or kWanted(write, op) holds, kept likewise.
+  template <auto kWanted>
+  [[nodiscard]] const std::vector<const Pending*>& select(const Key& key,
+                                                          std::optional<Revision> held = {}) const {
+    return summarize<Selection<kWanted>>(key, held);
+  }
+  [[nodiscard]] const std::vector<const Pending*>& overlay(const Key& key) const {
+    return select<&Pending::in_view>(key);
+  }
+  [[nodiscard]] const std::vector<const Pending*>& hoped_for(const Key& key) const {
+    return select<&Pending::hoped_for>(key);
+  }
   // The writes to a key that have no result, or that the replica does not reflect yet, in order.
   [[nodiscard]] std::vector<Pending*> writes_of(const Key& key);
   // The newest of those if it has left the view although its outcome is unknown, or else null.
@@ -193,6 +211,7 @@ class Outbox {
   [[nodiscard]] OwnThrough left_view() const;
   [[nodiscard]] std::set<Key> overlaid_keys() const;
   void for_each(const std::function<void(Pending&)>& visit);
+  // Must follow each change of a write that affects the view, except one made in for_each().
   void store_again(const Pending& pending, std::vector<Row>& rows) const;
   // The same after its operations or conditions have changed. Its keys must be the same.
   void rewrite(Pending& pending, std::vector<Row>& rows);
@@ -212,8 +231,29 @@ class Outbox {
     std::set<Seq> ahead;         // results received beyond it
   };
 
-  [[nodiscard]] std::vector<const Pending*> touching(const Key& key,
-                                                     bool (*wanted)(const Pending&)) const;
+  template <auto kWanted>
+  struct Selection : std::vector<const Pending*> {
+    void add(const Pending& write, const Entry& entry) {
+      if constexpr (std::is_invocable_v<decltype(kWanted), const Pending&>) {
+        if (std::invoke(kWanted, write)) push_back(&write);
+      } else if (kWanted(write, entry.op)) {
+        push_back(&write);
+      }
+    }
+  };
+  struct KeptSummary {
+    std::any summary;
+    std::size_t writes = 0;  // how many of the key's writes it covers
+    std::optional<Revision> held;
+  };
+  struct KeyWrites {
+    // By their places, which a burst of writes to one key only adds to at the end. Of `pending_`.
+    std::vector<const Writes::value_type*> writes;
+    mutable std::map<std::type_index, KeptSummary> summaries;
+  };
+
+  // Makes the summaries start again that have passed this write's place.
+  void invalidate(const Place& place, const Pending& pending) const;
   void index(const Writes::value_type& write);
   void unindex(const Writes::value_type& write);
   void mark_answered(Line& line, Seq seq);
@@ -224,8 +264,7 @@ class Outbox {
   std::map<Incarnation, Line> lines_;
   Writes pending_;
   std::set<Place> unanswered_;
-  // By their places, which a burst of writes to one key only adds to at the end. Of `pending_`.
-  std::map<Key, std::vector<const Writes::value_type*>> by_key_;
+  std::map<Key, KeyWrites> by_key_;
   std::map<Key, std::size_t> removals_;  // how many of those delete something
   // Decided, and the cursor has not reached it yet or its result came since: what drop_reflected()
   // looks at, so that an update costs nothing for the writes that still wait.
@@ -238,5 +277,23 @@ class Outbox {
   std::uint64_t next_order_ = 1;
   std::size_t bytes_ = 0;
 };
+
+template <typename Summary>
+Summary& Outbox::summarize(const Key& key, std::optional<Revision> held) const {
+  static thread_local Summary empty;
+  const auto found = by_key_.find(key);
+  if (found == by_key_.end()) return empty;
+  const auto& [writes, summaries] = found->second;
+  KeptSummary& kept = summaries[typeid(Summary)];
+  if (!kept.summary.has_value()) kept.summary.emplace<Summary>();
+  auto& summary = std::any_cast<Summary&>(kept.summary);
+  if (std::exchange(kept.held, held) != held) kept.writes = 0;
+  if (kept.writes == 0) summary.clear();
+  for (; kept.writes < writes.size(); ++kept.writes)
+    if (const Pending& write = writes[kept.writes]->second;
+        !write.decided_at || write.decided_at > held)
+      summary.add(write, *write.entry_of(key));
+  return summary;
+}
 
 }  // namespace waggle

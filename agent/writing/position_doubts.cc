@@ -37,29 +37,24 @@ void PositionDoubts::add(const Key& key, Revision since, const CommonPrefix& pre
   enforce_limits();
 }
 
-PositionDoubts::Hidden PositionDoubts::hidden_writes(const Key& key) const {
-  Hidden hidden;
-  if (outbox_.unanswered() == 0) return hidden;
-  for (const Pending* write : outbox_.hoped_for(key)) {
-    if (hidden.writes.empty() && write->in_view()) continue;
-    const Mutation& mutation = write->mutation;
-    const Op& op = std::ranges::find(mutation.entries, key, &Entry::key)->op;
-    if (!moves_positions(op) ||
-        (write->decided_at && write->decided_at <= follower_.cursor_of(key)))
-      continue;
-    if (write->in_view()) {
-      hidden.any_shown = true;
-      hidden.prefix.include(op);
-    } else {
-      hidden.writes.push_back({mutation.incarnation, mutation.seq});
-      hidden.prefix.exclude(op);
-    }
+void PositionDoubts::Hidden::add(const Pending& write, const Entry& entry) {
+  if (!write.hoped_for() || (writes.empty() && write.in_view()) || !moves_positions(entry.op))
+    return;
+  if (write.in_view()) {
+    any_shown = true;
+    return prefix.include(entry.op);
   }
-  return hidden;
+  if (writes.empty() || writes.back().incarnation != write.mutation.incarnation)
+    writes.push_back({write.mutation.incarnation, write.mutation.seq});
+  prefix.exclude(entry.op);
+}
+
+const PositionDoubts::Hidden& PositionDoubts::hidden_writes(const Key& key) const {
+  return outbox_.summarize<Hidden>(key, follower_.cursor_of(key));
 }
 
 void PositionDoubts::add_hidden(const Key& key, bool was_read) {
-  const Hidden hidden = hidden_writes(key);
+  const Hidden& hidden = hidden_writes(key);
   if (hidden.writes.empty()) return;
   add(key, follower_.cursor_of(key).value_or(Revision()), hidden.prefix);
   if (const auto doubt = doubts_.find(key); was_read && doubt != doubts_.end())
@@ -90,7 +85,7 @@ void PositionDoubts::on_reception(const Key& key, Reception reception, Revision 
 // A context names a prefix of the own writes, so it cannot leave one out and include a later one.
 bool PositionDoubts::exclude_omitted(const Doubt& doubt, Mutation& mutation) const {
   if (!doubt.omitted || mutation.entries.size() != 1 || !mutation.context.epoch) return false;
-  const Hidden hidden = hidden_writes(mutation.entries.front().key);
+  const Hidden& hidden = hidden_writes(mutation.entries.front().key);
   if (hidden.any_shown || hidden.writes.empty() || hidden.writes.front() != *doubt.omitted)
     return false;
   for (const OwnThrough& write : hidden.writes)

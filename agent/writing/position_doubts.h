@@ -53,12 +53,15 @@ class PositionDoubts {
   using Doubts = std::map<Key, Doubt>;
   // The position-moving writes of a key, from the first that the view leaves out.
   struct Hidden {
-    std::vector<OwnThrough> writes;  // only those that are left out
+    void add(const Pending& write, const Entry& entry);
+    void clear() { *this = {}; }
+
+    std::vector<OwnThrough> writes;  // the first of each incarnation that is left out
     bool any_shown = false;
     CommonPrefix prefix;
   };
 
-  [[nodiscard]] Hidden hidden_writes(const Key& key) const;
+  [[nodiscard]] const Hidden& hidden_writes(const Key& key) const;
   void add_hidden(const Key& key, bool was_read);
   [[nodiscard]] bool exclude_omitted(const Doubt& doubt, Mutation& mutation) const;
   void count_bytes(Doubts::value_type& doubt);

@@ -16,6 +16,10 @@ bool expects_unchanged(const Entry& entry) {
   return std::holds_alternative<ExpectUnchanged>(entry.expect);
 }
 
+bool is_expected_non_patch(const Pending& write) {
+  return is_expected(write) && !write.is_patch();
+}
+
 // Describes the write so that it can be rebuilt. A function of the application is not called again.
 WriteOptions options_for(const UpdateCommand& command, std::vector<Entry>& entries,
                          const Record* current) {
@@ -71,15 +75,13 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   const Key& key = command.key;
   const bool remote = writes.is_remote(key) && (command.appends || command.fetched_at);
   if (Status held = remote ? Status() : follower.check_held(key); !held) return held;
-  std::vector<const Pending*> before;
-  if (!remote) before = view.outbox().hoped_for(key);
-  std::erase_if(before, [](const Pending* one) { return one->answered && !one->committed; });
   if (command.shows_value) received.note_read(key);
   // The replica may have passed a patch that was overtaken, and that is about to be repeated.
   const Pending* in_doubt = command.retry && !remote ? view.outbox().in_doubt(key) : nullptr;
   if (in_doubt != nullptr && (!in_doubt->remake || in_doubt->void_write())) in_doubt = nullptr;
-  if (in_doubt != nullptr) before = {in_doubt};
-  const RecordPtr current = remote ? command.fetched : view.with(key, before, in_doubt);
+  const RecordPtr current = remote                ? command.fetched
+                            : in_doubt != nullptr ? view.with(key, *in_doubt)
+                                                  : view.expected(key);
   if (command.shows_value && stub_of(register_in(current.get())))
     return failed(Code::kRejected, kOnlyWholeWrites);
   Result<std::vector<Entry>> entries = command.make(current.get());
@@ -95,19 +97,20 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
         register_in(remote ? current.get() : follower.replica().find(key).get()) != nullptr;
   }
   WriteOptions options = options_for(command, *entries, current.get());
-  const bool speculative =
-      !as_patch && (in_doubt != nullptr || !std::ranges::all_of(before, &Pending::in_view));
+  const bool speculative = !as_patch && !remote &&
+                           (in_doubt != nullptr || !view.outbox().select<is_hidden>(key).empty());
   for (Entry& entry : *entries) {
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
                          !is_one_of<ExpectVersion, ExpectMine>(entry.expect);
     if (!depends) continue;
     // The new condition would accept the unreceived change that an earlier patch has taken in.
     if (expects_unchanged(entry) && !command.retry &&
-        std::ranges::all_of(before, &Pending::is_patch) &&
+        view.outbox().select<is_expected_non_patch>(key).empty() &&
         received.received_basis(entry).unknown_from)
       return failed(Code::kConflict,
                     "'" + key.value() + "' has changed since it was read; read it and write again");
-    const Mutation& last = before.back()->mutation;
+    const Mutation& last =
+        (in_doubt != nullptr ? in_doubt : view.outbox().select<is_expected>(key).back())->mutation;
     if (last.incarnation != view.outbox().incarnation())
       return failed(Code::kUnavailable,
                     "this update depends on a pending write from an earlier process; retry when "

@@ -297,9 +297,11 @@ Basis WriteClient::captured_basis(const WriteStart& start, const std::vector<Ent
            write.seq >= captured.next_write.seq;
   };
   const RecordPtr held = replica.find(entry.key);
+  const auto newest =
+      std::ranges::find_last(outbox_.hoped_for(entry.key), captured.next_write.incarnation,
+                             [](const Pending* write) { return write->mutation.incarnation; });
   if (!basis.unknown_from && !start.keeps_order &&
-      ((held && is_later(held->writer)) ||
-       std::ranges::any_of(outbox_.hoped_for(entry.key), is_later, &Pending::mutation)))
+      ((held && is_later(held->writer)) || (newest && is_later(newest.front()->mutation))))
     basis.unknown_from = captured.next_write;
   return basis;
 }

@@ -185,6 +185,50 @@ BOOST_AUTO_TEST_CASE(the_oldest_incarnations_are_named_and_not_more_than_fit_a_m
   BOOST_TEST(outbox.incarnations().size() == listed.size());
 }
 
+// Counts the work that is done for it.
+struct Counted {
+  void add(const Pending& write, const Entry& /*entry*/) {
+    ++visits;
+    shown += write.in_view() ? 1 : 0;
+  }
+  void clear() { shown = 0; }
+  int visits = 0;
+  int shown = 0;
+};
+
+BOOST_AUTO_TEST_CASE(a_summary_visits_each_queued_write_once) {
+  Box box;
+  for (int writes = 1; writes <= 100; ++writes) {
+    for (const char* key : {"x", "y"}) {
+      box.outbox.store_again(box.add(key), box.rows);
+      const Counted& counted = box.outbox.summarize<Counted>(Key(key));
+      BOOST_REQUIRE(counted.visits == writes && counted.shown == writes);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_summary_follows_each_change_of_its_writes) {
+  Box box;
+  const auto shown = [&](std::uint64_t held = 0) {
+    return box.outbox.summarize<Counted>(Key("x"), Revision(held)).shown;
+  };
+  for (int i = 0; i < 5; ++i) box.add("x");
+  BOOST_TEST(shown() == 5);
+  Pending& last = *box.outbox.find(Incarnation(5), Seq(5));
+  last.intent.superseded = true;
+  box.outbox.store_again(last, box.rows);
+  BOOST_TEST(shown() == 4);
+  box.outbox.for_each([](Pending& write) { write.stale_token = write.mutation.seq == Seq(4); });
+  BOOST_TEST(shown(7) == 3);
+  box.outbox.reflected(Incarnation(5), Seq(1), Revision(7));
+  BOOST_TEST(shown(7) == 2);
+  BOOST_TEST(shown(6) == 3);
+  box.outbox.drop_reflected(Revision(7));
+  BOOST_TEST(shown(6) == 2);
+  box.outbox.forget_decisions(box.rows);
+  BOOST_TEST(shown(6) == 3);
+}
+
 BOOST_AUTO_TEST_CASE(own_writes_of_every_incarnation_are_named_by_their_newest) {
   Outbox outbox(Incarnation(9));
   Mutation old = put("x");

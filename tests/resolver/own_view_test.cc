@@ -32,10 +32,10 @@ Mutation append(std::uint64_t seq, std::uint64_t at, std::uint64_t seen = 9) {
   return write;
 }
 
-std::vector<const Mutation*> pointers_to(const std::deque<Mutation>& writes) {
-  std::vector<const Mutation*> pointers;
-  for (const Mutation& write : writes) pointers.push_back(&write);
-  return pointers;
+RecordPtr shown_by(OwnView& view, const RecordPtr& committed, const std::deque<Mutation>& writes) {
+  view.clear();
+  for (const Mutation& write : writes) view.add(write);
+  return view.of(kLongName, kLog, committed);
 }
 
 std::vector<std::string> elements_of(const RecordPtr& record) {
@@ -61,14 +61,15 @@ BOOST_AUTO_TEST_CASE(a_view_holds_all_pending_edits_however_many) {
   constexpr std::uint64_t kEdits = 2'700;
   std::deque<Mutation> writes;
   for (std::uint64_t i = 0; i < kEdits; ++i) writes.push_back(append(i + 1, i));
-  const auto elements = elements_of(OwnView(kLongName).of(kLog, nullptr, pointers_to(writes)));
+  OwnView view;
+  const auto elements = elements_of(shown_by(view, nullptr, writes));
   BOOST_REQUIRE(elements.size() == kEdits);
   BOOST_TEST(elements.back() == fmt::to_string(kEdits));
 }
 
 BOOST_AUTO_TEST_CASE(what_is_remembered_never_shows) {
   Prng random(1);
-  OwnView remembering(kLongName);
+  OwnView remembering;
   std::deque<Mutation> writes;
   RecordPtr committed;
   std::uint64_t seq = 0;
@@ -94,12 +95,11 @@ BOOST_AUTO_TEST_CASE(what_is_remembered_never_shows) {
       default:
         writes.push_back(append(++seq, random.below(writes.size() + 1), version));
     }
-    const RecordPtr shown = remembering.of(kLog, committed, pointers_to(writes));
-    const RecordPtr anew = OwnView(kLongName).of(kLog, committed, pointers_to(writes));
+    const RecordPtr shown = shown_by(remembering, committed, writes);
+    OwnView fresh;
+    const RecordPtr anew = shown_by(fresh, committed, writes);
     BOOST_REQUIRE(static_cast<bool>(shown) == static_cast<bool>(anew));
     if (shown) BOOST_REQUIRE((*shown == *anew));
-    const RecordPtr other = remembering.of(Key("other"), nullptr, {});
-    BOOST_REQUIRE(!other);
   }
   BOOST_TEST(writes.size() > 100U);
 }

@@ -39,6 +39,27 @@ class Device(program.Case):
         return [side.get("value") for side in conflict["sides"]]
 
 
+class Views(Device):
+    def test_before_its_first_state_a_device_reads_what_will_commit(self) -> None:
+        runs = [[{"op": "add", "key": "set", "elements": ["a", "b"]},
+                 {"op": "append", "key": "text", "text": "ac"}],
+                [{"op": "remove", "key": "set", "elements": ["a"]},
+                 {"op": "insert", "key": "text", "at": 1, "text": "b"},
+                 *[{"op": "append", "key": "text", "text": "de"},
+                   {"op": "erase", "key": "text", "at": 3, "count": 2}] * 100,
+                 {"op": "append", "key": "text", "text": "!"}]]
+        for operations in runs:
+            self.offline("robot", operations)
+        agent = self.start("agent", "run", "--id", "robot", "--data", "robot",
+                           "--coordinator", "ipc://nobody")
+        expected = {"set": ["b"], "text": "abc!"}
+        self.assertEqual({key: agent.ask(op="get", key=key)["value"] for key in expected}, expected)
+        agent.end()
+        self.serve()
+        self.online("robot")
+        self.assertEqual({key: self.value(key) for key in expected}, expected)
+
+
 class OlderWrites(Device):
     def test_a_new_device_replaces_earlier_writes_but_not_later_ones(self):
         self.serve(config=MERGE.format("manual"))
