@@ -151,10 +151,11 @@ class RequestClient {
     std::optional<Revision> rest;  // set if more pages follow: ask from `to`, with this as `page`
   };
   // With `page`, which is 0 for the first, it stops after a few MiB. A key that changes meanwhile
-  // comes again in a later page, and any page may begin a new snapshot.
+  // comes again in a later page, and any page may begin a new snapshot. `backlog` is the
+  // backlog_base() of `since`.
   [[nodiscard]] Result<Delta> delta(const Cursor& since, const std::string& prefix,
                                     bool or_snapshot, std::int64_t timeout_millis,
-                                    std::optional<Revision> page = {});
+                                    std::optional<Revision> page = {}, Revision backlog = {});
   // EPOCH@REV, a short prefix of the epoch, @REV or REV of the present epoch.
   // A cursor that `resumes` a copy gets an unknown epoch if it predates the access rules.
   [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text, bool resumes = false) const;
@@ -171,5 +172,13 @@ class RequestClient {
   [[nodiscard]] Status store_large_values(std::vector<Entry>& entries, std::int64_t timeout_millis);
   std::unique_ptr<Parts> parts_;
 };
+
+// A delta has only the latest change of each key, so a reader that stops within it holds no state
+// that the swarm ever had: it lacks the earlier values of the keys that are still to come. Its
+// cursor is written EPOCH.BASE@REVISION, and is valid only while that epoch lasts. BASE is the head
+// at which its snapshot began (see DeltaRequest::base), or else 1. With base 0, these are a plain
+// cursor.
+[[nodiscard]] std::string backlog_cursor(const Cursor& cursor, Revision base);
+[[nodiscard]] Revision backlog_base(std::string_view cursor);
 
 }  // namespace waggle

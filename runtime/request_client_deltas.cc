@@ -25,9 +25,22 @@ bool is_hex(std::string_view text) {
 
 }  // namespace
 
+std::string backlog_cursor(const Cursor& cursor, Revision base) {
+  std::string text = to_text(cursor);
+  return base ? text.insert(text.find('@'), fmt::format(".{}", base.value())) : text;
+}
+
+Revision backlog_base(std::string_view cursor) {
+  const std::size_t dot = cursor.find('.');
+  const std::size_t at = cursor.find('@');
+  if (at == std::string_view::npos || dot > at) return {};
+  const auto base = parse_number<std::uint64_t>(cursor.substr(dot + 1, at - dot - 1));
+  return Revision(base <= limits::kNumberMax ? base.value_or(0) : 0);
+}
+
 Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std::string& prefix,
                                                   bool or_snapshot, std::int64_t timeout_millis,
-                                                  std::optional<Revision> page) {
+                                                  std::optional<Revision> page, Revision backlog) {
   if (prefix.size() > limits::kKeyBytes || !is_utf8(prefix))
     return failed(Code::kRejected,
                   fmt::format("the prefix: expected at most {} bytes of UTF-8", limits::kKeyBytes));
@@ -44,7 +57,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   // From nothing is a snapshot too: deletions before it mean nothing to its reader.
   bool snapshot = !since.revision;
   Cursor at = snapshot ? Cursor{p.talk.welcome().epoch, {}} : since;
-  Revision base = snapshot ? p.talk.welcome().head : page.value_or(Revision());
+  Revision base = snapshot ? p.talk.welcome().head : std::max(page.value_or(Revision()), backlog);
   const bool continues = !snapshot && base;
   std::size_t pulled = 0;
   std::map<Key, RecordPtr> latest;
@@ -59,12 +72,14 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
     if (!latest.empty()) p.talk.note_page();
     const DeltaChunk& chunk = *answer;
-    const bool moved_on = at.revision && chunk.epoch != at.epoch && (continues || !latest.empty());
+    const bool moved_on = at.revision && (chunk.epoch != at.epoch || base > chunk.head) &&
+                          (continues || !latest.empty());
     // New rules end the session, so the request has brought a new welcome.
     const bool new_rules = std::exchange(rules, current_rules()) != current_rules();
     if (chunk.reset || moved_on || new_rules) {
       latest.clear();
       delta.text = new_rules ? "the access rules changed" : chunk.text;
+      if (moved_on && !new_rules) delta.text = "the cursor is within a backlog of another history";
       if (!new_rules && chunk.reset && at.epoch != chunk.epoch &&
           bind_to_rules(at, p.talk.welcome()) != at)
         delta.text += ", or the access rules changed";
@@ -116,7 +131,9 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
 Result<Cursor> RequestClient::parse_cursor(const std::string& text, bool resumes) const {
   const Welcome& welcome = parts_->talk.welcome();
   const std::size_t at = text.find('@');
-  const std::string epoch = at == std::string::npos ? std::string() : text.substr(0, at);
+  const std::string epoch = at == std::string::npos
+                                ? std::string()
+                                : text.substr(0, backlog_base(text) ? text.find('.') : at);
   std::string revision = at == std::string::npos ? text : text.substr(at + 1);
   // The id of an HTTP stream's event may end in the reader's view, which is no part of the cursor.
   if (const std::size_t dot = revision.find('.');

@@ -54,6 +54,7 @@ class Tail {
       const auto cursor = (*client)->parse_cursor(line_.follow.cursor, /*resumes=*/true);
       if (!cursor) return fail_usage("--from: " + cursor.error().text, line_.json);
       since = *cursor;
+      backlog_ = backlog_base(line_.follow.cursor);
     }
     AgentRuntimeOptions options = agent_options(config_);
     options.agent = AgentId(fmt::format("~tail-{}-{:08x}", getpid(), std::random_device{}()));
@@ -125,23 +126,28 @@ class Tail {
     const bool new_rules = (*client)->welcome().view != reader_.view;
     const Cursor since{new_rules ? Epoch() : told_.epoch, told_.revision};
     auto found = (*client)->delta(since, std::string(glob_prefix(line_.follow.prefix)), true,
-                                  config_.timeout_millis, page_);
+                                  config_.timeout_millis, backlog_);
     if (!found) return std::unexpected(found.error());
     reader_ = (*client)->welcome();
     if (new_rules) found->text = "the access rules changed";
-    if (found->snapshot && told_.revision) {
+    const bool resets = found->snapshot && (told_.revision || backlog_);
+    if (resets) {
       say(fmt::format("there is no delta from {} ({}): the whole state follows", to_text(told_),
                       found->text));
       Json line;
-      line.set("event", "reset").set("from", to_text(told_)).set("to", resumable(found->to));
+      line.set("event", "reset")
+          .set("from", to_text(told_))
+          .set("to", to_text(bind_to_rules(found->to, reader_)));
       buffer_.add(line.set("text", found->text));
     }
     in_snapshot_ = in_snapshot_ || found->snapshot;
-    // A cursor within what follows a reset would be reset again: --count would never get past it.
-    resetting_ = resetting_ || (found->snapshot && told_.revision);
-    tell(std::move(found->changes), found->snapshot ? Cursor{found->to.epoch, {}} : told_,
-         found->to, in_snapshot_ ? "snapshot" : "delta");
-    page_ = found->rest.value_or(Revision());
+    // --count does not leave a reader with a part of the state after it has discarded its copy.
+    resetting_ = resetting_ || resets;
+    if (found->snapshot) {
+      told_ = {found->to.epoch, {}};
+      backlog_ = found->rest.value_or(found->to.revision);
+    }
+    tell(std::move(found->changes), found->to, in_snapshot_ ? "snapshot" : "delta", !found->rest);
     missed_ = found->rest.has_value();
     if (missed_)
       client_ = *std::move(client);
@@ -150,26 +156,31 @@ class Tail {
     return {};
   }
 
-  void tell(std::vector<Change> changes, const Cursor& from, const Cursor& to,
-            std::string_view source) {
+  // `complete`: no further page follows.
+  void tell(std::vector<Change> changes, const Cursor& to, std::string_view source, bool complete) {
+    const Revision base = std::max(backlog_, Revision(1));
+    std::vector<FeedItem> items = feed_order(std::move(changes), told_, to, line_.follow.prefix);
     Revision commit;
-    for (FeedItem& item : feed_order(std::move(changes), from, to, line_.follow.prefix)) {
+    for (const FeedItem& item : items) {
       // No cursor points inside a commit, so --count stops only between commits.
       if (enough() && item.change.record->version != commit) return;
       commit = item.change.record->version;
       Json line;
       line.set("event", "change");
       line.add_all(change_json(item.change));
-      line.set("source", source).set("cursor", resumable(item.behind));
-      buffer_.add(line);
-      told_ = item.behind;
+      if (std::exchange(told_, item.behind) != item.behind) backlog_ = base;
+      if (complete && &item == &items.back())
+        told_.revision = std::max(told_.revision, std::exchange(backlog_, {}));
+      buffer_.add(line.set("source", source).set("cursor", resumable()));
       ++lines_;
     }
-    if (!enough()) told_ = to;
+    if (enough()) return;
+    told_ = to;
+    backlog_ = complete ? Revision() : base;
   }
 
-  [[nodiscard]] std::string resumable(const Cursor& cursor) const {
-    return to_text(bind_to_rules(cursor, reader_));
+  [[nodiscard]] std::string resumable() const {
+    return backlog_cursor(bind_to_rules(told_, reader_), backlog_);
   }
 
   [[nodiscard]] bool enough() const {
@@ -177,21 +188,21 @@ class Tail {
   }
 
   void on_changed(const StateChanged& changed) {
-    // Keys that new rules make readable can be older than the cursor.
-    missed_ = changed.resume != bind_to_rules(changed.to, reader_);
-    if (missed_) return;
-    const bool same_epoch = changed.to.epoch == told_.epoch;
-    if (enough() || (same_epoch && changed.to.revision <= told_.revision)) return;
-    if (changed.cleared && (!same_epoch || changed.to.revision > told_.revision)) {
+    // Keys that new rules make readable can be older than the cursor. And only the coordinator
+    // knows whether the cursor is still in its history.
+    missed_ = changed.resume != bind_to_rules(changed.to, reader_) ||
+              changed.to.epoch != told_.epoch || changed.source == ChangeSource::kSnapshot;
+    if (missed_ || enough() || changed.to.revision <= told_.revision) return;
+    std::vector<Change> news = changed.changes;
+    std::erase_if(news,
+                  [&](const Change& change) { return change.record->version <= told_.revision; });
+    if (changed.cleared) {
+      if (news.empty()) told_ = changed.to;
       Json line;
       line.set("event", "cleared").set("swarm", config_.swarm);
-      buffer_.add(line.set("cursor", resumable(changed.to)));
+      buffer_.add(line.set("cursor", resumable()));
     }
-    std::vector<Change> news = changed.changes;
-    if (same_epoch)
-      std::erase_if(news,
-                    [&](const Change& change) { return change.record->version <= told_.revision; });
-    tell(std::move(news), told_, changed.to, source_word(changed.source));
+    tell(std::move(news), changed.to, source_word(changed.source), /*complete=*/true);
   }
 
   // They have no cursor, and don't count: they are as they are now.
@@ -252,10 +263,10 @@ class Tail {
     leave();
     if (exit == kReaderGone) return 128 + 13;  // as a program that SIGPIPE ended
     Json line;
-    line.set("event", "cursor").set("cursor", resumable(told_));
+    line.set("event", "cursor").set("cursor", resumable());
     buffer_.add(line);
     if (buffer_.flush(kTailFlushMillis))
-      say(fmt::format("resume with: waggle tail --from {}{}", resumable(told_),
+      say(fmt::format("resume with: waggle tail --from {}{}", resumable(),
                       config_.swarm == "default" ? "" : " --swarm " + config_.swarm));
     return exit;
   }
@@ -292,7 +303,7 @@ class Tail {
   bool lost_ = false;
   bool missed_ = false;  // there are changes to fetch: more pages, or those that the queue dropped
   std::unique_ptr<RequestClient> client_;  // between two pages
-  Revision page_;
+  Revision backlog_;                       // the base of `told_`; see backlog_cursor()
   bool in_snapshot_ = false;
   bool resetting_ = false;
   std::optional<Error> ended_;

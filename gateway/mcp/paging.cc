@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "gateway/mcp/result_pages.h"
 #include "ops/op_fields.h"
+#include "runtime/request_client.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -38,11 +39,17 @@ const std::string& change_key(const Json& change) {
   return *change.find("key")->text();
 }
 
+std::string epoch_of(const std::string& cursor) {
+  return cursor.substr(0, cursor.find('@'));
+}
+
 // A page ends with a whole commit, unless that commit alone is too long. It is then paged by key.
-void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit,
-               const std::optional<KeyPosition>& resumed) {
-  const auto cursor_at = [to = page.text("to")](std::uint64_t revision) {
-    return fmt::format("{}@{}", to.substr(0, to.find('@')), revision);
+void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit, const ToolCall& call) {
+  const std::optional<KeyPosition>& resumed = call.resumed;
+  // See backlog_cursor().
+  const Revision base = std::max(backlog_base(call.arguments.text("since")), Revision(1));
+  const auto cursor_at = [base, epoch = epoch_of(page.text("to"))](std::uint64_t revision) {
+    return fmt::format("{}.{}@{}", epoch, base.value(), revision);
   };
   const auto splits_commit = [&](std::size_t at) {
     return at < changes.size() && change_version(changes[at]) == change_version(changes[at - 1]);
@@ -72,7 +79,7 @@ void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit,
 // page gives the cursor of the first, whose changes then cover what was written between the pages.
 void cut_snapshot(Arguments& page, Json::Array& changes, std::uint64_t limit,
                   const std::optional<KeyPosition>& resumed) {
-  if (resumed && !resumed->in_commit) {
+  if (resumed && !resumed->in_commit && epoch_of(resumed->cursor) == epoch_of(page.text("to"))) {
     std::erase_if(changes, [&](const Json& one) { return change_key(one) <= resumed->last_key; });
     page.set("to", resumed->cursor);
     page.set("snapshot", false);  // true would tell the reader to discard the earlier pages
@@ -135,7 +142,7 @@ Json page_of(const ToolCall& call, Json result) {
     if (page.flag("snapshot")) {
       cut_snapshot(page, changes, limit, call.resumed);
     } else {
-      cut_delta(page, changes, limit, call.resumed);
+      cut_delta(page, changes, limit, call);
     }
     page.set("changes", std::move(changes));
   } else if (!gateway_parameters(*call.operation).empty()) {

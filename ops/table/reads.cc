@@ -151,7 +151,8 @@ Result<RequestClient::Delta> fetch_changes(ClientExecutor& executor, const Reque
   const auto since = executor.client().parse_cursor(arguments.text("since"), /*resumes=*/true);
   if (!since) return std::unexpected(since.error());
   return executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),
-                                 executor.options().timeout_millis, request.page);
+                                 executor.options().timeout_millis, request.page,
+                                 backlog_base(arguments.text("since")));
 }
 
 Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {

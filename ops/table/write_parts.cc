@@ -22,7 +22,7 @@ namespace {
 std::optional<Cursor> parse_full_cursor(std::string_view text) {
   const std::size_t at = text.find('@');
   if (at == std::string_view::npos) return std::nullopt;
-  const auto epoch = parse_hex_id(text.substr(0, at));
+  const auto epoch = parse_hex_id(text.substr(0, text.find_first_of(".@")));
   const auto revision = parse_number<std::uint64_t>(text.substr(at + 1));
   if (!epoch || *epoch == 0 || !revision || *revision > limits::kNumberMax) return std::nullopt;
   return Cursor{Epoch(*epoch), Revision(*revision)};

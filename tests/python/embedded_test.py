@@ -36,6 +36,26 @@ class EmbeddedTest(Case):
         self.assertTrue(hive.clear_state("s"))
         self.assertIsNone(hive.get_state_version("s", "seen"))
 
+    def test_a_cursor_resumes_a_delta_only_in_its_own_history(self):
+        hive = self.open()
+        client = self.coordinator.client("s")
+        for key in "abcd":
+            client.put(key, 1)
+        client.delete("a")
+        client.compact()
+        cursors = [0]
+        for rest in ("bcd", "cd", "d"):
+            changes = hive.delta_sync("s", cursors[-1])
+            self.assertEqual([one.state_key for one in changes], list(rest))
+            cursors.append(changes[0].cursor)
+        self.assertEqual(hive.delta_sync("s", cursors[-1]), [])
+        other = self.open()
+        for _ in range(2):  # without the swarm, and then with more revisions
+            for cursor in cursors[1:]:
+                self.assertRaises(waggle.Stale, other.delta_sync, "s", cursor)
+            for key in "uvwxyz":
+                self.coordinator.client("s").put(key, 1)
+
     def test_schemas_refuse_values_whichever_resolver_applies(self):
         with self.assertRaisesRegex(waggle.Rejected, "#/type"):
             waggle.SwarmCoordinator(schemas={"age/": {"type": "int"}})

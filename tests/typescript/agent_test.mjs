@@ -307,6 +307,21 @@ await scenario(
   },
 );
 
+await scenario("short runs get through a state that is older than the floor", async (swarm) => {
+  const client = swarm.client();
+  for (const key of "abcde") await client.put(key, 1);
+  await client.delete("a");
+  await client.compact();
+  let since = 0;
+  for (const keys of ["bc", "de"]) {
+    const feed = client.changes("*", { since });
+    const changes = await take(feed, 2);
+    await feed.return();
+    assert.equal(changes.map((one) => one.key).join(""), keys);
+    since = changes[1].cursor;
+  }
+});
+
 let token;
 await scenario(
   "an agent has its token's name, also after a restart",

@@ -1,8 +1,10 @@
 """Changes of keys, without gaps across reconnects and slow readers."""
 
+import re
 import threading
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import repeat
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -36,7 +38,7 @@ class Change:
 class _Page(NamedTuple):
     """The next part of a catch-up."""
 
-    start: str | int  # resuming before the last change repeats the whole catch-up
+    start: str | int  # the cursor of the last change that was passed on
     since: str | int
     rest: int = 0
     # The last change so far. If no other follows, it gets the final cursor.
@@ -46,6 +48,29 @@ class _Page(NamedTuple):
 def _split(cursor: str) -> tuple[str, int]:
     epoch, _, revision = cursor.partition("@")
     return epoch, int(revision)
+
+
+def backlog_base(cursor: str | int) -> int:
+    """BASE of a cursor within a backlog, EPOCH.BASE@REVISION, or else 0.
+
+    runtime/request_client.h explains that form.
+    """
+    found = re.match(r"\w+\.(\d{1,18})@", str(cursor))
+    return int(found[1]) if found else 0
+
+
+def cursors_of(records: Sequence[Mapping[str, Any]], start: str, end: str, base: int) -> list[str]:
+    """The cursor after each record of a delta, which is sorted by version.
+
+    Resuming within a commit repeats that commit instead of skipping its rest.
+    """
+    epoch, last = _split(end)
+    cursors = []
+    for record, following in zip(records, records[1:]):
+        if record["version"] < min(following["version"], last + 1):
+            start = f"{epoch}.{base}@{record['version']}"
+        cursors.append(start)
+    return [*cursors, end]
 
 
 class ChangeFeed(Feed[Change]):
@@ -59,13 +84,14 @@ class ChangeFeed(Feed[Change]):
         self._prefix = pattern.replace("?", "*").partition("*")[0]
         self._fetching = since is not None
         self._fetched = ("", 0)
+        self._ahead = False  # the agent's replica may not have reached `_fetched` yet
         self._held: list[Reply] = []  # live events that arrive during a fetch
         self._held_bytes = 0
         self._retry_from: _Page | None = None
         self._next_page: _Page | None = None  # it waits for the reader
         super().__init__(session)
         if since is not None:
-            self._fetch(_Page(since, since))
+            self._fetch(_Page(since, since, backlog_base(since)))
 
     def on_event(self, event: Reply) -> None:
         name = event["event"]
@@ -77,7 +103,7 @@ class ChangeFeed(Feed[Change]):
             except Rejected as error:
                 self.close(error)
         elif name == "ephemeral":
-            self._push_records(event["changes"], None, None)
+            self._push_records(self._matching(event["changes"]), repeat(None))
         elif name in ("change", "lagged") and self._fetching:
             self._hold(event)
         elif name == "lagged":
@@ -99,9 +125,15 @@ class ChangeFeed(Feed[Change]):
     def on_overflow(self) -> None:
         latest: dict[str, Change] = {}
         for change in self.items:
+            if change.reset:
+                latest.clear()
             latest.pop(change.key, None)
             latest[change.key] = change
-        self.replace(latest.values())
+        # Without the dropped changes, the earlier cursors are within a backlog.
+        *earlier, last = latest.values()
+        self.replace([*(replace(one, cursor=one.cursor.replace("@", ".1@"))
+                        if one.cursor and not backlog_base(one.cursor) else one
+                        for one in earlier), last])
         self.capacity = max(ChangeFeed.capacity, 2 * len(latest))
         self.byte_capacity = max(ChangeFeed.byte_capacity, 2 * self.bytes)
         # The other changes are bounded by the size of the state.
@@ -125,19 +157,27 @@ class ChangeFeed(Feed[Change]):
         epoch, revision = _split(event["to"])
         # The epoch of `resume` changes with the access rules, which can reveal older keys.
         same_rules = _split(event.get("resume", event["to"]))[0] == self._fetched[0]
+        if self._ahead and not same_rules:
+            # The event says what differs from the replica, but the reader has got further.
+            fetched = "{}@{}".format(*self._fetched)
+            return self._fetch(_Page(fetched, fetched))
         known = self._fetched[1] if same_rules else -1
+        self._ahead = revision < known
         if revision <= known:
             return
-        if event.get("cleared"):
-            self._push_reset(event["from"] if event["changes"] else event["to"])
-            known = -1
         start, end = event["from"] or "0", event.get("resume", event["to"])
         if "resume" in event and event["from"]:
             # A snapshot may be the result of new rules, which its start must not name.
             continues = event["source"] != "snapshot" and start.startswith(epoch) and _split(end)[1]
             start = f"{_split(end)[0]}@{_split(start)[1]}" if continues else "0"
-        self._push_records([one for one in event["changes"]
-                            if one["version"] > known or one.get("deleted")], start, end)
+        if event.get("cleared"):
+            self._push_reset(start if event["changes"] else end)
+            known = -1
+        records = self._matching(one for one in event["changes"]
+                                 if one["version"] > known or one.get("deleted"))
+        # A snapshot's changes lead from the replica to the new state only all together.
+        self._push_records(records, [start] * (len(records) - 1) + [end]
+                           if event["source"] == "snapshot" else cursors_of(records, start, end, 1))
 
     def _read_ahead(self) -> None:
         with self.lock:
@@ -174,15 +214,19 @@ class ChangeFeed(Feed[Change]):
         else:
             if delta["snapshot"] and page.since != 0:
                 self._push_reset("0")
-            start, records = str(page.start), [] if delta["snapshot"] else list(page.withheld)
-            records += [one for one in delta["changes"]
-                        if self._is_followed(one["key"]) and matches_key(self._pattern, one["key"])]
+            start, records, base = str(page.start), list(page.withheld), page.rest or 1
+            if delta["snapshot"]:
+                start, records, base = "0", [], _split(delta["to"])[1]
+            records += self._matching(one for one in delta["changes"]
+                                      if self._is_followed(one["key"]))
+            cursors = cursors_of(records, start, delta["to"], delta.get("rest", base))
             if "rest" in delta:
-                self._push_records(records[:-1], start, start)
-                self._next_page = _Page(start, delta["to"], delta["rest"], tuple(records[-1:]))
+                self._push_records(records[:-1], cursors)
+                self._next_page = _Page([start, *cursors][-2], delta["to"], delta["rest"],
+                                        tuple(records[-1:]))
                 return self._read_ahead()
-            self._push_records(records, start, delta["to"])
-            self._fetched, self._fetching = _split(delta["to"]), False
+            self._push_records(records, cursors)
+            self._fetched, self._fetching, self._ahead = _split(delta["to"]), False, True
             held, self._held = self._held, []
             if self._held_bytes > UNREAD_BYTES_MAX:
                 held = [Reply({"event": "lagged", "from": delta["to"]})]
@@ -193,12 +237,12 @@ class ChangeFeed(Feed[Change]):
     def _push_reset(self, cursor: str) -> None:
         self.push(Change("", 0, True, cursor, {}, reset=True))
 
-    def _push_records(self, records: Results, start: str | None, end: str | None) -> None:
-        matches = [one for one in records if matches_key(self._pattern, one["key"])]
-        matches.sort(key=itemgetter("version"))
-        for record in matches:
-            # Resuming within a batch repeats the batch instead of skipping its rest.
-            cursor = end if record is matches[-1] else start
+    def _matching(self, records: Iterable[dict[str, Any]]) -> Results:
+        return sorted((one for one in records if matches_key(self._pattern, one["key"])),
+                      key=itemgetter("version"))
+
+    def _push_records(self, records: Results, cursors: Iterable[str | None]) -> None:
+        for record, cursor in zip(records, cursors):
             self.push(Change(record["key"], record["version"], "deleted" in record, cursor, record))
 
 

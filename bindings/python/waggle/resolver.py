@@ -27,6 +27,8 @@ class StateVersion:
     deleted: bool = False
     # A resolved counter's value and the totals in it. replace() copies it, and asdict() omits it.
     _sum: InitVar[Any] = None
+    # Set by delta_sync(), which resumes from it.
+    cursor: str | None = field(default=None, compare=False, kw_only=True)
 
     def __post_init__(self, _sum: Any) -> None:
         if _sum:

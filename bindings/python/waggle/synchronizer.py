@@ -5,8 +5,9 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timezone
 from typing import Any, Literal, Self
 
+from .changes import backlog_base, cursors_of
 from .coordinator import SwarmCoordinator
-from .errors import NotFound, RoundFailed
+from .errors import NotFound, RoundFailed, Stale
 from .memory import MemoryProvider
 from .resolver import ConflictResolver, StateVersion
 from .values import value_of
@@ -48,13 +49,26 @@ class StateSynchronizer:
         return True
 
     def delta_sync(self, swarm_id: str, since_version: int | str) -> list[StateVersion]:
-        """The keys changed after a version, oldest first. After Stale, start again from 0."""
+        """The keys changed after a change's `cursor`, oldest first; with 0, all keys.
+
+        Raises Stale if the cursor is too old or from another history. Then forget all keys, and
+        start again from 0. A bare version is taken for one of the current history.
+        """
+        base = backlog_base(since_version)
         try:
-            records = self.coordinator.client(swarm_id).delta_sync(since_version)["changes"]
-        except NotFound:
+            delta = self.coordinator.client(swarm_id).delta_sync(since_version)
+        except NotFound as error:
+            if base or str(since_version).rpartition("@")[2] != "0":
+                raise Stale(f"there is no delta from {since_version}: {error}") from None
             return []
-        return sorted((_version_of(one) for one in records if not one["key"].startswith("~")),
-                      key=lambda change: change.version)
+        start, end = str(since_version), delta["to"]
+        if delta["snapshot"]:
+            if base:
+                raise Stale(f"{start} is within the first commit of the whole state")
+            epoch, _, head = end.partition("@")
+            start, base = f"{epoch}.{head}@0", int(head)
+        records = [one for one in delta["changes"] if not one["key"].startswith("~")]
+        return list(map(_version_of, records, cursors_of(records, start, end, base or 1)))
 
     def get_state(self, swarm_id: str, state_key: str) -> StateVersion | None:
         try:
@@ -90,8 +104,9 @@ class StateSynchronizer:
         self.close()
 
 
-def _version_of(record: Mapping[str, Any]) -> StateVersion:
+def _version_of(record: Mapping[str, Any], cursor: str | None = None) -> StateVersion:
     time = record.get("committed_at")  # a deletion has none
     return StateVersion(record["key"], value_of(record), record["version"],
                         datetime.fromisoformat(time) if time else datetime.now(timezone.utc),
-                        record.get("writer", ""), record.get("metadata", {}), "deleted" in record)
+                        record.get("writer", ""), record.get("metadata", {}), "deleted" in record,
+                        cursor=cursor)

@@ -78,7 +78,8 @@ class ChangeStream {
     // An id without a view was sent to a reader of every key. A plain `since` may be any cursor.
     const std::uint64_t current = (*client)->welcome().view;
     reader_.view = since->revision ? view.value_or(last_event_id.empty() ? current : 0) : current;
-    if (!since->revision) base_ = head.revision;
+    base_ = since->revision ? backlog_base(id) : head.revision;
+    may_hold_keys_ = !since->revision && id.contains('@');
     return {};
   }
 
@@ -151,16 +152,25 @@ class ChangeStream {
     had_other_view_ = had_other_view_ || !same_view;
     // Changes that were still to come have vanished, so no change can be marked as consistent.
     if (!caught_up_ && chunk.changes.empty()) owes_synced_ = true;
-    caught_up_ = same_view && !chunk.reset && chunk.complete;
+    // The whole state replaces a copy only if it names every deletion.
+    const bool new_epoch = chunk.epoch != reader_.cursor.epoch;
+    const bool outdated = (std::exchange(may_hold_keys_, false) && (new_epoch || chunk.floor)) ||
+                          (base_ && reader_.cursor.revision && (new_epoch || base_ > chunk.head));
+    caught_up_ = same_view && !chunk.reset && !outdated && chunk.complete;
     if (!same_view) return restart({chunk.epoch, chunk.head}, "the access rules changed");
+    if (outdated) return restart({chunk.epoch, chunk.head}, "the catch-up cannot be continued");
     if (chunk.reset) return restart({chunk.epoch, chunk.head}, chunk.text);
 
     std::string events;
+    base_ = std::max(base_, Revision(1));
     for (std::size_t i = 0; i < chunk.changes.size(); ++i) {
-      const Revision version = chunk.changes[i].record->version;
+      Revision version = chunk.changes[i].record->version;
       const bool last = i + 1 == chunk.changes.size();
       Json change = change_json(chunk.changes[i]);
-      if (last && chunk.complete) change.set("consistent", true);
+      if (last && chunk.complete) {
+        change.set("consistent", true);
+        version = std::max(version, std::exchange(base_, {}));
+      }
       // Only a commit's last change has an id, so that a resumed stream never skips part of one.
       if (last || chunk.changes[i + 1].record->version != version)
         events += event_at({chunk.epoch, version}, "change", std::move(change));
@@ -189,7 +199,7 @@ class ChangeStream {
 
   [[nodiscard]] std::string event_at(const Cursor& cursor, std::string_view name,
                                      Json data = {}) const {
-    std::string id = to_text(cursor);
+    std::string id = backlog_cursor(cursor, cursor.revision ? base_ : Revision());
     data.set("cursor", id);
     if (reader_.view != 0 || had_other_view_)
       id += fmt::format(".{:0{}x}", reader_.view, kViewDigits);
@@ -201,7 +211,8 @@ class ChangeStream {
   Conversation conversation_;
   Millis patience_{caller_.options.timeout_millis};
   ChangeWatch::Reader reader_;
-  Revision base_;  // see DeltaRequest::base
+  Revision base_;               // 0 except within a backlog; see backlog_cursor()
+  bool may_hold_keys_ = false;  // it resumes at revision 0, perhaps within the first commit
   RequestId last_request_;
   Instant heartbeat_at_;
   bool caught_up_ = true;
