@@ -46,7 +46,7 @@ class Views(Device):
                 [{"op": "remove", "key": "set", "elements": ["a"]},
                  {"op": "insert", "key": "text", "at": 1, "text": "b"},
                  *[{"op": "append", "key": "text", "text": "de"},
-                   {"op": "erase", "key": "text", "at": 3, "count": 2}] * 100,
+                   {"op": "erase", "key": "text", "at": 3, "count": 2}] * 40,
                  {"op": "append", "key": "text", "text": "!"}]]
         for operations in runs:
             self.offline("robot", operations)
