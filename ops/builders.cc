@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/durations.h"
@@ -82,7 +83,8 @@ Result<std::string> task_failed_report(std::string_view why, bool retry,
   if (!why.empty()) fields["why"] = start_of_text(why, limits::kTaskWhyBytes);
   if (!output.empty()) fields["output"] = end_of_text(output, limits::kTaskOutputBytes);
   fields["retry"] = retry;
-  if (retry_after_millis) fields["retry_after_ms"] = *retry_after_millis;
+  if (retry_after_millis)
+    fields["retry_after_ms"] = std::min(*retry_after_millis, limits::kClaimMillisMax);
   return validated_report(std::move(fields));
 }
 

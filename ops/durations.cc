@@ -39,7 +39,7 @@ std::string one_decimal(double value) {
 
 }  // namespace
 
-Result<std::int64_t> parse_duration(std::string_view text) {
+Result<std::int64_t> parse_duration(std::string_view text, bool saturate) {
   static constexpr Unit kUnits[] = {
       {"ms", 1},        {"msec", 1},      {"millisecond", 1}, {"s", 1e3},
       {"sec", 1e3},     {"second", 1e3},  {"m", 60e3},        {"min", 60e3},
@@ -55,6 +55,7 @@ Result<std::int64_t> parse_duration(std::string_view text) {
     const auto* unit = std::ranges::find(kUnits, name, &Unit::name);
     if (unit == std::end(kUnits)) break;
     millis += number * unit->factor;
+    if (saturate) millis = std::min(millis, kLongestMillis);
     if (millis > kLongestMillis)
       return failed(Code::kRejected, fmt::format("'{}' is too long; the maximum is 36500d", text));
     if (rest.empty()) return static_cast<std::int64_t>(std::llround(millis));

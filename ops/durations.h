@@ -13,7 +13,8 @@
 namespace waggle::cli {
 
 // In milliseconds, 0 or more; "1.5s", "1h30m" and "5 minutes" are fine.
-[[nodiscard]] Result<std::int64_t> parse_duration(std::string_view text);
+// More than a hundred years are refused, or with `saturate` become a hundred years.
+[[nodiscard]] Result<std::int64_t> parse_duration(std::string_view text, bool saturate = false);
 // In bytes. K, M, G (with or without "iB") are powers of 1024; kB, MB, GB are powers of 1000.
 [[nodiscard]] Result<std::uint64_t> parse_size(std::string_view text);
 

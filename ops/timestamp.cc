@@ -77,7 +77,8 @@ Result<std::int64_t> parse_timestamp(std::string_view text) {
 Result<std::int64_t> parse_delay(std::string_view text, std::int64_t wall_millis) {
   const std::string value(absl::StripAsciiWhitespace({text.data(), text.size()}));
   const bool is_number = value.find_first_not_of("0123456789.") == std::string::npos;
-  if (const auto millis = parse_duration(is_number ? value + "s" : value)) return *millis;
+  if (const auto millis = parse_duration(is_number ? value + "s" : value, /*saturate=*/true))
+    return *millis;
   const auto until = [&](std::int64_t millis) {
     return std::max<std::int64_t>(millis - wall_millis, 0);
   };

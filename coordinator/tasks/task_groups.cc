@@ -171,6 +171,9 @@ void TaskService::count_start(const std::string& group) {
   // The stated rates apply again when the settings are cleared, so they go on counting.
   auto rates = queue_.groups().at(group).rates_in_force();
   for (const auto& [millis, stated] : queue_.groups().at(group).rates) rates.try_emplace(millis);
+  for (const auto& [millis, limit] : rates)
+    if (const RecentStarts* earlier = starts_for(queue_.starts(), group, millis))
+      queue_.starts()[{group, millis}] = *earlier;
   for (const auto& [millis, limit] : rates) {
     auto& window = *queue_.starts().try_emplace({group, millis}).first;
     window.second.add(step_.now(), Millis{millis});
@@ -184,8 +187,22 @@ void TaskService::store_starts(const StartWindows::value_type& window) {
 }
 
 void TaskService::forget_old_starts() {
-  std::erase_if(queue_.starts(), [this](const auto& window) {
-    if (window.second.room_at({1, window.first.second}) > step_.now()) return false;
+  const bool has_room = queue_.starts().size() < limits::kTaskGroups / 2;
+  std::erase_if(queue_.starts(), [&](const auto& window) {
+    const auto& [group, millis] = window.first;
+    const std::int64_t age = (step_.now() - window.second.last()).count;
+    if (age < millis) return false;
+    // The latest starts of a group that is in use count for its other rates, also for future ones.
+    const auto open = queue_.groups().find(group);
+    if ((open != queue_.groups().end() || queue_.settings().contains(group)) &&
+        starts_for(queue_.starts(), group, millis) == &window.second) {
+      std::int64_t longest = has_room ? limits::kRateWindowMillis : 0;
+      for (const Rate rate : queue_.settings_of(group).rates)
+        longest = std::max(longest, rate.window_millis);
+      if (open != queue_.groups().end() && !open->second.rates.empty())
+        longest = std::max(longest, open->second.rates.rbegin()->first);
+      if (age < longest) return false;
+    }
     tables_.erase(AuxTable::kTaskStarts, starts_row_key(window.first));
     return true;
   });

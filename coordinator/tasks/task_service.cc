@@ -32,6 +32,8 @@ constexpr Millis kRetryWithRoomDelay{60'000};
 // After this time a failure counts, so that a task that can never succeed ends.
 constexpr std::int64_t kUncountedFailuresMillis = 86'400'000;
 constexpr std::int64_t kThrottleMillis = 1'000;  // at least, if the worker names no time
+// Providers count per minute, and a longer wait would let one task stall its group.
+constexpr std::int64_t kDoubledThrottleMillisMax = 60'000;
 // A smaller difference between the clocks is noise.
 constexpr std::int64_t kClockStepMillis = 500;
 
@@ -42,6 +44,15 @@ std::size_t memory_bytes(const Change& task, Level level) {
   const std::optional<DetachedValue> split =
       detach(task.key.value(), document, task.record->version, false);
   return wire_size(task) + (split ? split->rest : document).bytes.size() - document.bytes.size();
+}
+
+// A delay that the worker names is kept, unless it is next to none. Any other doubles.
+std::int64_t throttle_millis(const Task& task, std::optional<std::int64_t> named,
+                             std::uint32_t repeats) {
+  if (named >= limits::kThrottleMillisMin) return *named;
+  const std::int64_t first =
+      named ? limits::kThrottleMillisMin : std::max(backoff_of(task), kThrottleMillis);
+  return std::max(first, std::min(first << std::min(repeats, 16U), kDoubledThrottleMillisMax));
 }
 
 Revision revision_added(const Record* task) {
@@ -187,10 +198,10 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
                                std::vector<Change>& changes, std::int64_t min_delay_millis) {
   const std::int64_t room_millis =
       report.retry && !report.throttled && task.retries > 0 ? await_room(task.id) : 0;
+  const std::uint32_t repeats =
+      report.throttled && task.was_throttled() ? task.failures.back().repeats + 1 : 0;
   if (report.throttled) {
-    const std::int64_t millis =
-        std::max(report.retry_after_millis.value_or(std::max(backoff_of(task), kThrottleMillis)),
-                 limits::kThrottleMillisMin);
+    const std::int64_t millis = throttle_millis(task, report.retry_after_millis, repeats);
     // It keeps its place in the queue, and starts when its group does.
     report.retry_after_millis = throttle_group(task.group, millis, by, changes) ? 0 : millis;
   } else if (room_millis == 0) {
@@ -198,10 +209,10 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
     without_room_since_.erase(task.id);
   }
   // A run of throttled attempts is one entry, so that it does not displace the real failures.
-  if (report.throttled && task.was_throttled()) task.failures.pop_back();
+  if (repeats > 0) task.failures.pop_back();
   if (!task.failures.empty()) task.failures.back().output.clear();
-  task.failures.push_back(
-      {by, step_.wall_millis(), std::move(report.why), std::move(report.output), report.throttled});
+  task.failures.push_back({by, step_.wall_millis(), std::move(report.why), std::move(report.output),
+                           report.throttled, repeats});
   if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());

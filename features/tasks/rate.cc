@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <ranges>
 
@@ -65,7 +66,16 @@ std::string to_text(Rate rate) {
 }
 
 void RecentStarts::add(Instant now, Millis window) {
-  std::erase_if(counts_, [&](const auto& one) { return one.first + window <= now; });
+  // Slices are powers of two, so that each lies within one of the next size.
+  for (std::size_t i = 1; i < counts_.size() && counts_[i].first + window <= now; ++i) {
+    auto& [at, count] = counts_[i];
+    const int bits = std::bit_width(static_cast<std::uint64_t>((now - at).count / 8));
+    if (counts_[i - 1].first.millis >> bits == at.millis >> bits)
+      count = std::min<std::uint64_t>(count + std::exchange(counts_[i - 1].second, 0), UINT32_MAX);
+  }
+  std::erase_if(counts_, [&](const auto& one) {
+    return one.second == 0 || (now - one.first).count >= limits::kRateWindowMillis;
+  });
   const std::int64_t slice = (window.count + kSlicesPerWindow - 1) / kSlicesPerWindow;
   if (counts_.empty() || counts_.back().first.millis / slice != now.millis / slice)
     counts_.emplace_back();
@@ -75,6 +85,7 @@ void RecentStarts::add(Instant now, Millis window) {
 Instant RecentStarts::room_at(Rate rate) const {
   std::uint64_t total = 0;
   for (const auto& [at, count] : counts_ | std::views::reverse) {
+    if (at + Millis{rate.window_millis} <= last()) break;
     total += count;
     if (total >= rate.starts) return at + Millis{rate.window_millis};
   }
@@ -82,11 +93,10 @@ Instant RecentStarts::room_at(Rate rate) const {
 }
 
 std::string RecentStarts::encode(Instant now, std::int64_t wall_millis) const {
-  const Instant last = counts_.back().first;
   ByteWriter out;
-  out.signed_number(wall_millis - (now - last).count);
+  out.signed_number(wall_millis - (now - last()).count);
   for (const auto& [at, count] : counts_) {
-    out.number(static_cast<std::uint64_t>((last - at).count));
+    out.number(static_cast<std::uint64_t>((last() - at).count));
     out.number(count);
   }
   return out.take();
@@ -104,6 +114,16 @@ Result<RecentStarts> RecentStarts::decode(std::string_view bytes, Instant now,
     starts.counts_.emplace_back(now + Millis{-age - before_last}, in.number(UINT32_MAX));
   } while (!in.at_end() && !in.failed());
   return in.finish(std::move(starts));
+}
+
+const RecentStarts* starts_for(const StartWindows& windows, const std::string& group,
+                               std::int64_t window_millis) {
+  const auto own = windows.find({group, window_millis});
+  const RecentStarts* latest = own != windows.end() ? &own->second : nullptr;
+  for (auto at = windows.lower_bound({group, 0}); at != windows.end() && at->first.first == group;
+       ++at)
+    if (latest == nullptr || at->second.last() > latest->last()) latest = &at->second;
+  return latest;
 }
 
 }  // namespace waggle

@@ -107,7 +107,8 @@ Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& fai
                              of.read_whole("at", 0, kLatest, failure.wall_millis),
                              of.read_text("why", limits::kTaskWhyBytes, failure.why),
                              of.read_text("output", limits::kTaskOutputBytes, failure.output),
-                             of.read_flag("throttled", failure.throttled)})
+                             of.read_flag("throttled", failure.throttled),
+                             of.read_whole("repeats", 0, UINT32_MAX, failure.repeats)})
       if (!read) return read;
     failure.by = AgentId(by);
     failures.push_back(std::move(failure));
@@ -121,6 +122,7 @@ Json failures_json(const std::vector<TaskFailure>& failures) {
     Object one{{"by", failure.by.value()}, {"at", failure.wall_millis}, {"why", failure.why}};
     if (!failure.output.empty()) one["output"] = failure.output;
     if (failure.throttled) one["throttled"] = true;
+    if (failure.repeats > 0) one["repeats"] = failure.repeats;
     list.emplace_back(std::move(one));
   }
   return list;

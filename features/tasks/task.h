@@ -41,8 +41,9 @@ struct TaskFailure {
   AgentId by;
   std::int64_t wall_millis = 0;
   std::string why;
-  std::string output{};    // the end of what the work printed; only the last failure keeps it
-  bool throttled = false;  // it used no attempt
+  std::string output{};       // the end of what the work printed; only the last failure keeps it
+  bool throttled = false;     // it used no attempt
+  std::uint32_t repeats = 0;  // the throttled attempts just before it, whose entries it replaced
   friend bool operator==(const TaskFailure&, const TaskFailure&) = default;
 };
 

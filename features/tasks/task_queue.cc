@@ -128,9 +128,9 @@ void TaskQueue::apply_rates(const std::string& name, Group& group) {
   const Instant before = std::exchange(group.opens_at, group.settings.paused_until);
   group.reached = 0;
   for (const auto& [window, limit] : group.rates_in_force()) {
-    const auto recent = starts_.find({name, window});
-    if (recent == starts_.end()) continue;
-    const Instant at = recent->second.room_at({limit.count, window});
+    const RecentStarts* const recent = starts_for(starts_, name, window);
+    if (recent == nullptr) continue;
+    const Instant at = recent->room_at({limit.count, window});
     if (at > group.opens_at) group.reached = window;
     group.opens_at = std::max(group.opens_at, at);
   }

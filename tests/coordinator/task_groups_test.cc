@@ -111,6 +111,48 @@ BOOST_AUTO_TEST_CASE(a_throttled_attempt_is_free_and_only_extends_its_groups_wai
   BOOST_TEST(!bench.starts("3"));
 }
 
+BOOST_AUTO_TEST_CASE(repeated_throttling_doubles_the_wait_up_to_a_minute) {
+  for (const char* group : {"", R"(,"group":"g")"}) {
+    TaskBench bench;
+    bench.add("t", group);
+    for (const std::int64_t seconds : {1, 2, 4, 8, 16, 32, 60, 60}) {
+      const ClaimResult taken = bench.take("b", "~task/t");
+      BOOST_REQUIRE(bench.report("b", taken, R"({"state":"failed","throttled":true})").changed);
+      bench.pass(1'000 * (seconds - 1));
+      BOOST_TEST(!bench.starts("t"));
+      bench.pass(1'000);
+    }
+    BOOST_TEST(bench.task("t").failures.at(0).repeats == 7U);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_changed_rate_counts_the_starts_before_it) {
+  for (const std::int64_t idle_millis : {0, 5'000}) {
+    TaskBench bench;
+    const auto limit = [&](const char* rate) {
+      const std::string json = fmt::format(R"({{"state":"limited","rates":["{}"]}})", rate);
+      BOOST_REQUIRE(bench.put_json("a", "~task/group/g", json).changed);
+    };
+    for (const char* id : {"1", "2", "3", "4", "5"}) bench.add(id, R"(,"group":"g")");
+    limit("1/s");
+    bench.complete("1");
+    bench.pass(2'000);
+    bench.complete("2");
+    bench.pass(idle_millis);
+    limit("2/h");
+    bench.pass(5'000);
+    BOOST_TEST(!bench.starts("3"));
+    limit("3/h");
+    BOOST_TEST((bench.starts("3") && !bench.starts("4")));
+    // The hour's window misses a start, and is then used again.
+    limit("1/s");
+    bench.pass(1'000);
+    bench.complete("4");
+    limit("4/h");
+    BOOST_TEST(!bench.starts("5"));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(only_its_owner_changes_a_task_and_only_while_it_waits) {
   TaskBench bench;
   bench.add("t", R"(,"delay_ms":60000)");

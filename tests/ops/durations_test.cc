@@ -15,6 +15,7 @@ BOOST_AUTO_TEST_CASE(a_delay_can_be_a_retry_after_header_as_it_arrives) {
         "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994", "1994-11-06T08:49:37Z"})
     BOOST_TEST(parse_delay(text, kNow).value_or(-1) == 120'000, text);
   BOOST_TEST(parse_delay("Sun, 06 Nov 1994 08:49:37 GMT", 2 * kNow).value() == 0);
+  BOOST_TEST(parse_delay("99999999999999999999", kNow).value() == *parse_duration("36500d"));
   for (const char* text :
        {"", "-1", "soon", "1.2.3", "120, 60", "Sun, 06 Nov 1994", "Sun, 06 Nov 1994 08:49:37 PST",
         "Sun, 06 Nov 1994 08:49:37 GMT| and more"})

@@ -3,6 +3,7 @@
 import itertools
 import threading
 import time
+from types import SimpleNamespace
 
 import program
 import waggle
@@ -49,6 +50,22 @@ class Throttling(program.Case):
             self.assertEqual((outcomes, task.get("attempts")), ({"throttled": 1}, None))
             self.assertRegex(task["failures"][0]["why"], "not a delay|retry_after")
             self.assertIn("WARNING", logged)
+
+    def test_too_long_a_delay_becomes_the_longest(self):
+        for delay in "2592000", "9" * 30, 1e20, "Fri, 01 Jan 2100 00:00:00 GMT":
+            _, task, _ = self.fail_with(waggle.Throttled(delay))
+            self.assertEqual(task["retry_after_ms"], 7 * 86_400_000)
+
+    def test_the_delay_is_read_from_the_error_of_an_sdk(self):
+        for headers, millis in (({"retry-after-ms": "90500.0", "retry-after": "91"}, 90_500),
+                                ({"retry-after-ms": "soon", "Retry-After": "91"}, 91_000),
+                                ({}, 3_600_000)):
+            error = RuntimeError("429")
+            error.response = SimpleNamespace(headers=headers)
+            for source in error, error.response, headers:
+                _, task, _ = self.fail_with(waggle.Throttled(source), backoff="1h")
+                self.assertEqual(task["retry_after_ms"], millis)
+        self.assertIsNone(waggle.Throttled(RuntimeError("429")).retry_after)
 
     def test_work_says_so_if_it_returns_while_tasks_are_held_back(self):
         _, _, logged = self.fail_with(waggle.Throttled("600"), group="api")

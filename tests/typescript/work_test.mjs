@@ -67,7 +67,14 @@ await scenario("a throttled task is free, and its delay is kept or named", async
   };
   assert.equal((await failWith(new Error("429"), "120")).task.retry_after_ms, 120_000);
   const date = new Date(Date.now() + 600_000);
-  for (const delay of ["600", 600_000, date, date.toUTCString()]) {
+  const headers = { "retry-after-ms": "600000", "retry-after": "1" };
+  const ofSdks = [
+    Object.assign(new Error("429"), { headers: new Headers(headers) }),
+    Object.assign(new Error("429"), { headers }),
+    { response: { headers: { "Retry-After": "600" } } },
+    new Headers(headers),
+  ];
+  for (const delay of ["600", 600_000, date, date.toUTCString(), ...ofSdks]) {
     const { outcomes, task, said } = await failWith(new waggle.Throttled(delay));
     assert.deepEqual([outcomes, task.attempts], [{ throttled: 1 }, undefined]);
     assert.match(said, /^[^\n]*held back: '\w+' is throttled for another \d+ s$/);

@@ -1,5 +1,6 @@
 """Exceptions for the result codes of docs/reference/result-codes.md."""
 
+import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Any
@@ -49,12 +50,23 @@ class Throttled(Exception):
     """Raise it from the work on a task if a rate limit has refused that work.
 
     The task goes back without using an attempt, and its group waits. `retry_after` is a duration, a
-    time, or the value of a Retry-After header. Without it, the wait is the task's backoff.
+    time, the value of a Retry-After header, or a provider's error, response or headers. Without a
+    delay, the wait starts at the task's backoff, and doubles up to a minute.
     """
 
-    def __init__(self, retry_after: float | timedelta | datetime | str | None = None) -> None:
-        super().__init__(retry_after)
-        self.retry_after = retry_after
+    def __init__(self, retry_after: object = None) -> None:
+        self.retry_after: float | timedelta | datetime | str | None = _delay_in(retry_after)
+        super().__init__(self.retry_after)
+
+
+def _delay_in(source: Any) -> Any:
+    for holder in getattr(source, "response", None), source:
+        if hasattr(headers := getattr(holder, "headers", holder), "items"):
+            values = {name.lower(): value for name, value in headers.items()}
+            millis = str(values.get("retry-after-ms")).strip()
+            is_number = re.fullmatch(r"\d+(\.\d+)?", millis)
+            return f"{millis}ms" if is_number else values.get("retry-after")
+    return None if isinstance(source, BaseException) else source
 
 
 class Stale(WaggleError):

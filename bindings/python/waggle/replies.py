@@ -875,6 +875,7 @@ class TaskFailure(TypedDict):
     why: str
     output: NotRequired[str]
     throttled: NotRequired[bool]
+    repeats: NotRequired[int]
 
 
 class TaskRecord(TypedDict):

@@ -50,15 +50,32 @@ export class PermanentFailure extends Error {
 
 /**
  * Throw it from the work on a task if a rate limit has refused that work. The task goes back
- * without using an attempt, and its group waits. `retryAfter` is a duration, a time, or the value of
- * a Retry-After header. Without it, the wait is the task's backoff.
+ * without using an attempt, and its group waits. `retryAfter` is a duration, a time, the value of a
+ * Retry-After header, or a provider's error, response or headers. Without a delay, the wait starts
+ * at the task's backoff, and doubles up to a minute.
  */
 export class Throttled extends Error {
   override readonly name = "Throttled";
+  readonly retryAfter: Delay;
 
-  constructor(readonly retryAfter?: number | string | Date | null) {
-    super(String(retryAfter ?? ""));
+  constructor(retryAfter?: unknown) {
+    const delay = delayIn(retryAfter);
+    super(String(delay ?? ""));
+    this.retryAfter = delay;
   }
+}
+
+type Delay = number | string | Date | null | undefined;
+
+function delayIn(source: unknown): Delay {
+  if (typeof source !== "object" || !source || source instanceof Date) return source as Delay;
+  const holder = source as { headers?: object; response?: { headers?: object } };
+  const headers = holder.headers ?? holder.response?.headers ?? source;
+  const entries =
+    Symbol.iterator in headers ? [...(headers as Map<string, string>)] : Object.entries(headers);
+  const header = (name: string) => entries.find(([one]) => one.toLowerCase() === name)?.[1];
+  const millis = String(header("retry-after-ms")).trim();
+  return /^\d+(\.\d+)?$/.test(millis) ? `${millis}ms` : header("retry-after");
 }
 
 /** The cursor or revision is outside the coordinator's history. */

@@ -162,6 +162,7 @@ TaskFailure: A failed attempt at a task
   why string: The reported reason
   output? string: The end of the work's output; only the last failure has it
   throttled? boolean: True if the worker was throttled, which used no attempt
+  repeats? integer: Number of throttled attempts just before it
 
 TaskRecord: A task as it is stored
   title string: Short description

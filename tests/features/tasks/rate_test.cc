@@ -36,6 +36,15 @@ BOOST_AUTO_TEST_CASE(a_start_is_never_early_and_at_most_a_hundredth_late) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(starts_count_for_a_longer_window_at_most_a_quarter_too_long) {
+  constexpr std::int64_t kHour = 3'600'000;
+  RecentStarts recent;
+  for (std::int64_t at = 0; at <= 5 * kHour; at += 1'000) recent.add(Instant{at}, Millis{1'000});
+  const std::int64_t room = recent.room_at({3'601, 2 * kHour}).millis;
+  BOOST_TEST((room >= 6 * kHour && room <= 6 * kHour + kHour / 4), room);
+  BOOST_TEST(recent.encode(recent.last(), 0).size() < 512U);
+}
+
 BOOST_AUTO_TEST_CASE(a_restart_counts_the_downtime_beyond_a_margin) {
   RecentStarts recent;
   recent.add(Instant{7}, Millis{60'000});

@@ -5275,6 +5275,8 @@ export type TaskFailure = {
   output?: string;
   /** True if the worker was throttled, which used no attempt */
   throttled?: boolean;
+  /** Number of throttled attempts just before it */
+  repeats?: number;
 };
 
 /** A process that holds tasks or asks for them */
