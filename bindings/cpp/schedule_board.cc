@@ -18,6 +18,12 @@ Expected<void> write_schedule(SwarmAgent& agent, std::string_view name, const st
       agent.commit(WriteGroup().put_json(schedule_key(name).value(), report), kScheduleTimeout));
 }
 
+Expected<std::string> commit_with_remark(SwarmAgent& agent, const WriteGroup& write) {
+  return agent.commit(write, kScheduleTimeout).transform([](const WriteResult& result) {
+    return result.text;
+  });
+}
+
 }  // namespace
 
 Result<Schedule> schedule_of(const SyncSchedule& one) {
@@ -38,7 +44,7 @@ Result<Schedule> schedule_of(const SyncSchedule& one) {
                   one.overlap};
 }
 
-Expected<void> ScheduleBoard::add(const SyncSchedule& schedule) {
+Expected<std::string> ScheduleBoard::add(const SyncSchedule& schedule) {
   if (!schedule.swarm.empty())
     return failure(StatusCode::kRejected,
                    "the schedule belongs to the agent's swarm; omit `swarm`");
@@ -47,12 +53,13 @@ Expected<void> ScheduleBoard::add(const SyncSchedule& schedule) {
   Result<Schedule> valid = schedule_of(placed);
   if (valid) valid = check_schedule(*valid);
   if (!valid) return failure_of(valid);
-  return write_schedule(agent_, schedule.name, schedule_report("added", schedule_document(*valid)));
+  const std::string report = schedule_report("added", schedule_document(*valid));
+  return commit_with_remark(agent_,
+                            WriteGroup().put_json(schedule_key(schedule.name).value(), report));
 }
 
-Expected<void> ScheduleBoard::remove(std::string_view name) {
-  return without_value(
-      agent_.commit(WriteGroup().erase(schedule_key(name).value()), kScheduleTimeout));
+Expected<std::string> ScheduleBoard::remove(std::string_view name) {
+  return commit_with_remark(agent_, WriteGroup().erase(schedule_key(name).value()));
 }
 
 Expected<void> ScheduleBoard::pause(std::string_view name) {

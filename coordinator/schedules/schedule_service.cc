@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <memory>
+#include <ranges>
 #include <variant>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/bytes.h"
 #include "base/json/document_fields.h"
@@ -45,6 +47,15 @@ Result<Schedule> read_added_schedule(const std::string& name, const SwarmId& swa
   return read ? check_schedule(*read) : read;
 }
 
+// Adds a remark such as "still open: 'a', 'b', 'c' and 2 more".
+void name_tasks(std::string& text, std::string_view label, const std::vector<std::string>& ids) {
+  constexpr std::size_t kNamed = 3;
+  if (ids.empty()) return;
+  text += fmt::format("{}{}: '{}'", text.empty() ? "" : "; ", label,
+                      fmt::join(ids | std::views::take(kNamed), "', '"));
+  if (ids.size() > kNamed) text += fmt::format(" and {} more", ids.size() - kNamed);
+}
+
 }  // namespace
 
 const Schedule* ScheduleService::find_configured(const std::string& name) const {
@@ -59,16 +70,23 @@ const Schedule* ScheduleService::find(const std::string& name) const {
 }
 
 const Task* ScheduleService::open_task(const std::string& name) const {
+  const std::vector<std::string> ids = open_tasks(name, 1);
+  return ids.empty() ? nullptr : &tasks_.active().at(ids.front());
+}
+
+std::vector<std::string> ScheduleService::open_tasks(const std::string& name,
+                                                     std::size_t most) const {
+  std::vector<std::string> ids;
   // The ids of one schedule have one length, which tells "a" from "a-b".
   const std::size_t length = requested_task_id(name, {}).size();
   const std::string prefix = name + '-';
   const auto& active = tasks_.active();
-  for (auto at = active.lower_bound(prefix); at != active.end() && at->first.starts_with(prefix);
-       ++at)
+  for (auto at = active.lower_bound(prefix);
+       at != active.end() && at->first.starts_with(prefix) && ids.size() < most; ++at)
     if (at->first.size() == length && at->second.state == TaskState::kOpen &&
         at->second.by.value() == kCoordinatorName)
-      return &at->second;
-  return nullptr;
+      ids.push_back(at->first);
+  return ids;
 }
 
 std::pair<std::string_view, std::string> ScheduleService::add_task(const Schedule& schedule,
@@ -97,6 +115,17 @@ Outcome ScheduleService::apply(const Session& session, const Mutation& mutation,
   if (record.schedule == before.schedule && record.paused == before.paused &&
       record.request == before.request)
     return ledger_.unchanged();
+  const bool removes = std::holds_alternative<DeleteOp>(entry.op);
+  const bool changes = before.schedule && record.schedule && record.schedule != before.schedule;
+  std::string remark = changes ? "changed the schedule" : "";
+  if (!removes && record.schedule != before.schedule && record.paused)
+    remark += changes ? ", which is still paused" : "the schedule is still paused";
+  if (changes) name_tasks(remark, "open tasks that keep the earlier settings", open_tasks(name));
+  if (removes && find_configured(name) == nullptr) {
+    name_tasks(remark, "cancelled its waiting tasks",
+               tasks_.cancel_scheduled(open_tasks(name), actor_of(session)));
+    name_tasks(remark, "still open", open_tasks(name));
+  }
   std::optional<Register> value;
   if (record.schedule || record.paused || record.request) {
     Json stored = Json::object({{"at", step_.wall_millis()},
@@ -112,13 +141,15 @@ Outcome ScheduleService::apply(const Session& session, const Mutation& mutation,
   }
   ledger_.commit({{entry.key, ledger_.system_record(std::move(value), {})}}, author);
   step_.changed_schedules().insert(ledger_.id());
-  const char* const action = std::holds_alternative<DeleteOp>(entry.op) ? "removed"
-                             : record.schedule != before.schedule       ? "added"
-                             : record.request != before.request         ? "ran"
-                             : record.paused                            ? "paused"
-                                                                        : "resumed";
+  const char* const action = removes                              ? "removed"
+                             : changes                            ? "changed"
+                             : record.schedule != before.schedule ? "added"
+                             : record.request != before.request   ? "ran"
+                             : record.paused                      ? "paused"
+                                                                  : "resumed";
   access_.audit_admin(session, "schedule", fmt::format("{} the schedule '{}'", action, name));
   Outcome outcome = ledger_.committed();
+  outcome.text = std::move(remark);
   if (record.request && record.request != before.request && !find(name)->task.empty())
     outcome.text = fmt::format("added the task '{}'", requested_task_id(name, record.request));
   return outcome;
@@ -153,8 +184,12 @@ Status ScheduleService::change(const std::string& name, const Op& op, ScheduleRe
             printable(name)));
   if (Status known = is("resumed") ? check_time_zone(schedule->time_zone) : Status(); !known)
     return known;
-  if (removes) record = {};
-  record.paused = is("paused");
+  if (!removes)
+    record.paused = is("paused");
+  else if (find_configured(name) != nullptr)
+    record.schedule = nullptr;  // the pause is that of the configured schedule
+  else
+    record = {};
   return {};
 }
 
@@ -168,13 +203,9 @@ Status ScheduleService::define(const std::string& name, const Json* document,
         Code::kConflict,
         fmt::format("schedule '{}' is in the coordinator's configuration; choose another name",
                     printable(name)));
-  if (record.schedule) {
-    if (schedule_document(*record.schedule).canonical() == schedule_document(*schedule).canonical())
-      return {};
-    return failed(
-        Code::kConflict,
-        fmt::format("schedule '{}' exists with other settings; remove it first", printable(name)));
-  }
+  if (record.schedule &&
+      schedule_document(*record.schedule).canonical() == schedule_document(*schedule).canonical())
+    return {};
   SyncRequest request;
   request.keys = schedule->keys;
   if (Status valid = request.keys.empty() ? Status() : check_round_keys(step_, request); !valid)
@@ -186,13 +217,16 @@ Status ScheduleService::define(const std::string& name, const Json* document,
                   fmt::format("a schedule's keys may have {} bytes together; use a glob",
                               kScheduleKeysBytes));
   const auto is_added = [](const auto& one) { return one.second.schedule != nullptr; };
-  if (std::cmp_greater_equal(
+  if (!record.schedule &&
+      std::cmp_greater_equal(
           std::ranges::count_if(records_, is_added) +
               std::ranges::count(step_.options().schedules, ledger_.id(), &Schedule::swarm),
           limits::kSchedules))
     return failed(Code::kRejected, fmt::format("this swarm has {} schedules, which is the limit",
                                                limits::kSchedules));
-  record = {std::make_shared<const Schedule>(*std::move(schedule))};
+  // A request that a configured schedule left behind was not for this one.
+  if (!record.schedule) record.request = {};
+  record.schedule = std::make_shared<const Schedule>(*std::move(schedule));
   return {};
 }
 

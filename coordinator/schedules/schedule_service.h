@@ -3,16 +3,18 @@
 // Keeps the records of a swarm's schedules, under kScheduleKeys. The Scheduler runs them.
 //
 //   written  {"state":"added","schedule":{...}}, {"state":"paused"}, {"state":"resumed"},
-//            {"state":"run"}, or a deletion
+//            {"state":"run"}, or a deletion. Adding a schedule that exists changes it.
 //   stored   at, by, state (active or paused), schedule?, request?
 //
 // A configured schedule has a record only once it has been paused or run by hand. The progress of
 // an added one is a side table row, which moves with the swarm.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/schedules/scheduler.h"
@@ -44,6 +46,9 @@ class ScheduleService final : public SwarmService, public KeyspaceHandler {
 
  private:
   [[nodiscard]] const Schedule* find_configured(const std::string& name) const;
+  // Up to `most` of the schedule's open tasks.
+  [[nodiscard]] std::vector<std::string> open_tasks(const std::string& name,
+                                                    std::size_t most = SIZE_MAX) const;
   // These change a copy of the record. An error says why the write is refused.
   [[nodiscard]] Status change(const std::string& name, const Op& op, ScheduleRecord& record);
   [[nodiscard]] Status define(const std::string& name, const Json* document,

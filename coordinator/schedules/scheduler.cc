@@ -74,14 +74,15 @@ Scheduler::Scheduler(const std::vector<Schedule>& schedules,
                      const std::vector<StoredSchedule>& stored) {
   for (const Schedule& schedule : schedules) {
     const auto found = std::ranges::find(stored, schedule.name, &StoredSchedule::name);
-    add_timer(std::make_shared<const Schedule>(schedule),
-              found != stored.end() && found->swarm == schedule.swarm ? &*found : nullptr);
+    timers_[next_index_++] =
+        make_timer(std::make_shared<const Schedule>(schedule),
+                   found != stored.end() && found->swarm == schedule.swarm ? &*found : nullptr);
   }
 }
 
-Scheduler::Timer& Scheduler::add_timer(const std::shared_ptr<const Schedule>& schedule,
+Scheduler::Timer Scheduler::make_timer(const std::shared_ptr<const Schedule>& schedule,
                                        const StoredSchedule* stored) {
-  Timer& timer = timers_[next_index_++] = Timer{{*schedule}, schedule};
+  Timer timer{{*schedule}, schedule};
   if (!schedule->cron.empty()) {
     timer.cron = Cron::parse(schedule->cron, schedule->time_zone).value();
     timer.zone = check_time_zone(schedule->time_zone);
@@ -102,6 +103,22 @@ Scheduler::Timer& Scheduler::add_timer(const std::shared_ptr<const Schedule>& sc
   return timer;
 }
 
+void Scheduler::change_timer(Timer& timer, const std::shared_ptr<const Schedule>& schedule,
+                             Instant now, std::int64_t wall_millis) {
+  if (timer.on_wall_clock()) timer.follow_wall_clock(now, wall_millis);
+  const StoredSchedule stored = timer.store(now, wall_millis);
+  const Timer before = std::exchange(timer, make_timer(schedule, &stored));
+  timer.info.added = true;
+  timer.info.paused = before.info.paused;
+  timer.info.running = before.info.running;
+  timer.serving = before.serving;
+  if (!timer.on_wall_clock()) return timer.begin(now, wall_millis);
+  timer.follow_wall_clock(now, wall_millis);
+  if (!timer.rhythm_changed || before.backlog.empty()) return;
+  timer.backlog = before.backlog;
+  timer.due = now;
+}
+
 void Scheduler::apply(const SwarmId& swarm, const ScheduleRecords& records, Instant now,
                       std::int64_t wall_millis) {
   const ScheduleRecord none;
@@ -110,14 +127,16 @@ void Scheduler::apply(const SwarmId& swarm, const ScheduleRecords& records, Inst
     const Schedule& schedule = *entry.second.schedule;
     if (schedule.swarm != swarm) return false;
     const auto record = records.find(schedule.name);
-    const bool stays = !entry.second.info.added ||
-                       (record != records.end() && record->second.schedule.get() == &schedule);
-    if (stays) known.insert(schedule.name);
+    const bool listed = record != records.end();
+    const bool stays = !entry.second.info.added || (listed && record->second.schedule);
+    if (stays && listed) known.insert(record->first);
     return !stays;
   });
   for (const auto& [name, record] : records)
     if (record.schedule && !known.contains(name)) {
-      add_timer(record.schedule, record.progress ? &*record.progress : nullptr).info.added = true;
+      Timer& timer = timers_[next_index_++];
+      timer = make_timer(record.schedule, record.progress ? &*record.progress : nullptr);
+      timer.info.added = true;
       if (!record.progress) note_change(next_index_ - 1);
     }
   wake_.reset();
@@ -126,6 +145,10 @@ void Scheduler::apply(const SwarmId& swarm, const ScheduleRecords& records, Inst
     if (timer.schedule->swarm != swarm) continue;
     const auto found = records.find(timer.schedule->name);
     const ScheduleRecord& record = found != records.end() ? found->second : none;
+    if (timer.info.added && timer.schedule != record.schedule) {
+      change_timer(timer, record.schedule, now, wall_millis);
+      note_change(index);
+    }
     if (std::exchange(timer.info.paused, record.paused) && !record.paused) {
       timer.skip_missed(now, wall_millis);
       note_change(index);
@@ -170,7 +193,7 @@ std::int64_t Scheduler::Timer::wall_time_after(std::int64_t wall_millis) const {
 }
 
 void Scheduler::Timer::mark_served(std::int64_t due_wall_millis) {
-  period_start = due_wall_millis;
+  period_start = std::max(*period_start, due_wall_millis);
   served_local =
       std::max<std::int64_t>(TimeZone::find(info.schedule.time_zone)->to_local(due_wall_millis), 0);
 }
@@ -193,9 +216,11 @@ void Scheduler::Timer::fill_backlog(std::int64_t wall_millis) {
 
 void Scheduler::Timer::follow_wall_clock(Instant now, std::int64_t wall_millis) {
   if (!due) {
-    // A new rhythm has missed nothing.
-    if (!period_start || (rhythm_changed && *period_start < wall_millis))
-      period_start = wall_millis;
+    if (!period_start) period_start = wall_millis;
+    // A new cron expression has missed nothing. A new interval counts from the last due time, and
+    // is due once if it has passed.
+    if (rhythm_changed)
+      period_start = std::max(*period_start, wall_millis - info.schedule.every_millis);
     if (!zone) return;
     upcoming = wall_time_after(*period_start);
   }
@@ -300,7 +325,7 @@ std::vector<Scheduler::DueTask> Scheduler::due_tasks(Instant now, std::int64_t w
   for (const auto& [index, timer] : timers_)
     if (timer.info.adds_tasks() && timer.next_start() <= now)
       tasks.push_back({index, scheduled_task_id(timer.info.schedule.name, timer.backlog.front()),
-                       timer.backlog.front() != timer.wall_time_after(*timer.period_start)});
+                       timer.backlog.front() > timer.wall_time_after(*timer.period_start)});
   return tasks;
 }
 

@@ -114,7 +114,11 @@ class Scheduler {
     [[nodiscard]] Instant next_start() const;
   };
 
-  Timer& add_timer(const std::shared_ptr<const Schedule>& schedule, const StoredSchedule* stored);
+  [[nodiscard]] static Timer make_timer(const std::shared_ptr<const Schedule>& schedule,
+                                        const StoredSchedule* stored);
+  // The new settings continue as after a restart, and keep the due times that have come.
+  static void change_timer(Timer& timer, const std::shared_ptr<const Schedule>& schedule,
+                           Instant now, std::int64_t wall_millis);
   // Updates the due times and sets wake_. While nothing is due or has changed, it costs nothing.
   void follow_clocks(Instant now, std::int64_t wall_millis);
   [[nodiscard]] bool has_room(const Timer& timer) const;

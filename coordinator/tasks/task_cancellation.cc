@@ -105,6 +105,22 @@ std::vector<Change> TaskService::cancel_with(const std::string& id,
   return changes;
 }
 
+std::vector<std::string> TaskService::cancel_scheduled(std::vector<std::string> ids,
+                                                       const AgentId& by) {
+  std::size_t count = 0;
+  std::size_t bytes = 0;
+  std::erase_if(ids, [&](const std::string& id) {
+    const TaskQueue::Slot& slot = queue_.slots().at(id);
+    if (slot.held || !slot.waited_for_by.empty()) return true;
+    bytes += wire_size(task_key(id), *ledger_.find(task_key(id)));
+    return ++count > limits::kCancelledDependents || bytes > limits::kCancelledDependentsBytes;
+  });
+  if (ids.empty()) return ids;
+  ledger_.commit_for_session(cancel_with(ids.front(), {ids.begin() + 1, ids.end()}, by));
+  serve_waiters();  // they may have limited their group
+  return ids;
+}
+
 void TaskService::cancel_dependents_of(const std::vector<Key>& purged) {
   const std::set<Key> keys(purged.begin(), purged.end());
   const auto is_purged = [&](const std::string& id) { return keys.contains(task_key(id)); };

@@ -42,6 +42,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   // Adds a task on behalf of the coordinator. The caller checks that the swarm has room.
   [[nodiscard]] Outcome add_scheduled(Task task);
+  // Cancels those of the tasks that no worker holds and no task depends on, as far as one
+  // cancellation may, and returns them. Commits.
+  std::vector<std::string> cancel_scheduled(std::vector<std::string> ids, const AgentId& by);
 
   // KeyspaceHandler
   [[nodiscard]] bool owns(std::string_view key) const override { return is_task_key(key); }

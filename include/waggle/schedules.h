@@ -2,6 +2,7 @@
 
 // Changes the schedules of an agent's swarm while it runs; see docs/features/recurring-tasks.md.
 
+#include <string>
 #include <string_view>
 
 #include <waggle/state_synchronizer.h>
@@ -18,12 +19,13 @@ class ScheduleBoard {
   // Borrows the agent, which has to live as long.
   explicit ScheduleBoard(SwarmAgent& agent) : agent_(agent) {}
 
-  // Leave `swarm` empty: the schedule belongs to the agent's. Adding the same schedule again
-  // changes nothing. Failures: kConflict if its name has other settings, or is in the
-  // configuration.
-  Expected<void> add(const SyncSchedule& schedule);
-  // Failures: kRejected for a schedule from the configuration.
-  Expected<void> remove(std::string_view name);
+  // Leave `swarm` empty: the schedule belongs to the agent's. Adding a name again changes its
+  // schedule, which keeps its progress and pause. Returns a remark, possibly empty, that names the
+  // open tasks with the earlier settings. Failures: kConflict if the name is in the configuration.
+  Expected<std::string> add(const SyncSchedule& schedule);
+  // Cancels its waiting tasks, unless other tasks depend on them. Returns a remark that names the
+  // cancelled and the remaining ones. Failures: kRejected for a schedule from the configuration.
+  Expected<std::string> remove(std::string_view name);
   // Its due times are skipped until resume().
   Expected<void> pause(std::string_view name);
   Expected<void> resume(std::string_view name);

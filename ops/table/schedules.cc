@@ -124,8 +124,7 @@ std::vector<Operation> schedule_rows() {
              "Commit a round only if N members have offered"}},
        .example = R"({"name":"alarms","keys":["alarm"],"every":"5m"})",
        .cli_example = "alarms alarm 'sensors/*' --every 5m",
-       .cli_help =
-           "Adding the same schedule again changes nothing. To change one, remove it first.",
+       .cli_help = "Adding a name again changes its schedule, which keeps its progress and pause.",
        .build = build_schedule_add},
       {.name = "schedule_list",
        .command = "schedule ls",
@@ -135,7 +134,7 @@ std::vector<Operation> schedule_rows() {
        .call = call_schedules,
        .touches = touches::summary,
        .paged_by_offset = true},
-      row("schedule_remove", "schedule rm", "Remove a schedule that was added",
+      row("schedule_remove", "schedule rm", "Remove a schedule, cancelling waiting tasks",
           [](Request& request) { return set_schedule_write(request, DeleteOp{}); }),
       row("schedule_pause", "schedule pause", "Skip a schedule's due times until it is resumed",
           [](Request& request) { return set_schedule_state(request, "paused"); }),

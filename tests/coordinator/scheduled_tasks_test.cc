@@ -28,6 +28,18 @@ std::string outcome_after_a_second(TaskBench& bench) {
   return bench.core.gauges().schedules.at(0).last_outcome;
 }
 
+Outcome define(TaskBench& bench, std::int64_t every_millis) {
+  return bench.put_json(
+      "a", "~task/schedule/poll",
+      fmt::format(
+          R"({{"state":"added","schedule":{{"every":{},"overlap":true,"task":{{"title":"t"}}}}}})",
+          every_millis));
+}
+
+Outcome remove_poll(TaskBench& bench) {
+  return bench.write("a", {Key("~task/schedule/poll"), {}, DeleteOp{}, {}});
+}
+
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(a_schedule_adds_no_task_while_its_previous_one_is_open) {
@@ -119,6 +131,51 @@ BOOST_AUTO_TEST_CASE(an_added_schedule_is_stored_with_its_task_and_the_configura
   const std::vector<ScheduleInfo> hidden =
       TaskBench(every_second(false), state).core.gauges().schedules;
   BOOST_TEST((hidden.size() == 1U && hidden.at(0).task_title == "t"));
+}
+
+BOOST_AUTO_TEST_CASE(a_new_interval_counts_from_the_last_due_time_and_is_due_once_if_it_passed) {
+  TaskBench bench;
+  define(bench, 10'000);
+  bench.pass(3'000);
+  BOOST_TEST(define(bench, 20'000).changed);
+  BOOST_TEST(bench.core.gauges().schedules.at(0).next_wall_millis == 1'020'000);
+  BOOST_TEST(define(bench, 1'000).changed);
+  bench.wait(500);
+  BOOST_TEST((!bench.starts(kFirst) && !bench.starts(kSecond) && bench.starts(kThird)));
+}
+
+BOOST_AUTO_TEST_CASE(a_change_keeps_a_due_time_whose_task_was_refused) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.tasks_max = 1;
+  TaskBench bench(options);
+  bench.add("other");
+  define(bench, 1'000);
+  BOOST_TEST(outcome_after_a_second(bench) == "refused");
+  BOOST_TEST(define(bench, 3'600'000).changed);
+  bench.complete("other");
+  BOOST_TEST(outcome_after_a_second(bench) == "added");
+  BOOST_TEST(bench.starts(kFirst));
+}
+
+BOOST_AUTO_TEST_CASE(a_removal_cancels_the_waiting_tasks_and_names_the_others) {
+  TaskBench bench;
+  define(bench, 1'000);
+  for (int i = 0; i < 3; ++i) BOOST_TEST(outcome_after_a_second(bench) == "added");
+  BOOST_TEST(bench.starts(kFirst));
+  bench.add("next", fmt::format(R"(,"after":["{}"])", kSecond));
+  BOOST_TEST(remove_poll(bench).text ==
+             fmt::format("cancelled its waiting tasks: '{}'; still open: '{}', '{}'", kThird,
+                         kFirst, kSecond));
+  BOOST_TEST((bench.task(kThird).state == TaskState::kCancelled));
+}
+
+BOOST_AUTO_TEST_CASE(removing_a_hidden_schedule_does_not_resume_the_configured_one) {
+  TaskBench before;
+  define(before, 5'000);
+  TaskBench bench(every_second(false), before.stored());
+  BOOST_TEST(bench.put_json("a", "~task/schedule/poll", kPauseReport).changed);
+  BOOST_TEST(remove_poll(bench).changed);
+  BOOST_TEST(bench.core.gauges().schedules.at(0).paused);
 }
 
 BOOST_AUTO_TEST_CASE(a_schedule_is_suspended_while_the_clock_is_far_behind) {

@@ -136,7 +136,9 @@ BOOST_AUTO_TEST_CASE(missed_tasks_are_added_once_across_restarts_and_clock_chang
     BOOST_TEST(ids.back() == "jobs-20300101T000000.000Z");
     schedule.cron.clear();
     schedule.every_millis = 1'000;
-    BOOST_TEST(added_at_start(schedule, stored, 1'893'456'050'000).empty());
+    // A new interval that has passed is due once.
+    BOOST_TEST(added_at_start(schedule, stored, 1'893'456'050'000) ==
+               std::vector<std::string>{"jobs-20300101T000050.000Z"});
   }
 }
 

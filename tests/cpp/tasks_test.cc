@@ -90,7 +90,8 @@ BOOST_AUTO_TEST_CASE(a_schedule_and_its_group_are_changed_while_the_swarm_runs) 
   BOOST_TEST(board.claim().error().text.contains("is throttled"));
   BOOST_TEST((board.resume("api") && board.pause_for("api", milliseconds(50))));
   BOOST_TEST(take(board.claim({.wait = kPatience})).attempt == 1U);
-  BOOST_TEST((schedules.remove("ask") && !schedules.remove("ask")));
+  BOOST_TEST(take(schedules.remove("ask")).starts_with("still open: 'ask-run"));
+  BOOST_TEST(!schedules.remove("ask").has_value());
 }
 
 BOOST_AUTO_TEST_CASE(a_task_is_added_claimed_and_done_with_its_effect) {

@@ -21,7 +21,13 @@ std::int64_t due_time_of(const std::string& stamp) {
 
 void SettingTruth::take(const Key& key, const Record& record) {
   if (const std::optional<Register> document = register_of(&record)) {
+    const auto definition = [&] {
+      const Json* schedule = field(key, "schedule");
+      return schedule != nullptr ? schedule->canonical() : "";
+    };
+    const std::string before = definition();
     records_[key] = parse_json(document->bytes).value();
+    if (definition() != before) changed_at_[key] = record.commit_wall_millis;
   } else {
     records_.erase(key);
     last_due_.erase(key);
@@ -61,7 +67,10 @@ void SettingTruth::take_added(const Task& task, const Tasks& tasks, const Found&
   if (is_paused(key)) found("tasks", fmt::format("{} is added by a paused schedule", task.id));
   const std::int64_t due = due_time_of(task.id.substr(dash + 1));
   const std::int64_t last = std::exchange(last_due_[key], due);
-  if (last != 0 && (due <= last || (due - last) % std::stoll(schedule->find("every")->dump()) != 0))
+  // A change may begin another rhythm.
+  const std::int64_t every =
+      last > changed_at_[key] ? std::stoll(schedule->find("every")->dump()) : 1;
+  if (last != 0 && (due <= last || (due - last) % every != 0))
     found("tasks",
           fmt::format("{} is due {} ms after its schedule's last task", task.id, due - last));
 }

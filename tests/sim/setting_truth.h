@@ -41,6 +41,7 @@ class SettingTruth {
 
   std::map<Key, Json> records_;
   std::map<Key, std::int64_t> last_due_;
+  std::map<Key, std::int64_t> changed_at_;  // when each schedule got its settings
   std::map<std::pair<std::string, std::int64_t>, std::vector<std::int64_t>> starts_;  // by window
 };
 

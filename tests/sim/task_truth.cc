@@ -37,6 +37,9 @@ std::string_view task_outcome(const std::string& id, const FindTask& find) {
 void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, const Claim* claim,
                      const Found& found) {
   const std::string id(task_id_of(key.value()));
+  const Key removing = std::exchange(removing_, {});
+  if (!removing.empty() && id.contains('/') && (key != removing || record.live()))
+    found("tasks", fmt::format("{} has lost a task, and is not removed", removing.value()));
   if (id.contains('/')) return settings_.take(key, record);
   const std::optional<Register> document = register_of(&record);
   const auto before = tasks_.find(id);
@@ -71,7 +74,10 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
     take_done(*task, record, by, claim, found);
   } else if (task->state == TaskState::kCancelled) {
     const bool asked = by != nullptr && std::holds_alternative<DeleteOp>(by->entries.front().op);
-    if (!asked) found("tasks", fmt::format("{} is cancelled, and nobody asked for it", id));
+    if (by == nullptr && task->by.value() == kCoordinatorName)
+      removing_ = Key(std::string(kScheduleKeys) + id.substr(0, id.rfind('-')));
+    else if (!asked)
+      found("tasks", fmt::format("{} is cancelled, and nobody asked for it", id));
     for (const auto& [other, one] : tasks_)
       if (one.state == TaskState::kOpen && !one.always && one.after.contains(id))
         found("tasks", fmt::format("{} is cancelled, and {} comes after it", id, other));
@@ -181,6 +187,7 @@ void TaskTruth::take_write(const Key& key, const Record& record, const Found& fo
 void TaskTruth::clear() {
   tasks_.clear();
   effects_.clear();
+  removing_ = {};
   running_.clear();
   settings_ = {};
 }

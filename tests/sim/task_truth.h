@@ -57,6 +57,7 @@ class TaskTruth {
   std::map<std::string, Effect> effects_;
   std::map<std::string, bool> running_;  // tasks of a group, and whether each is stopping
   SettingTruth settings_;
+  Key removing_;  // the schedule whose removal must follow the cancellation of its task
   bool steady_clock_ = false;
   bool had_shortage_ = false;
 };

@@ -412,7 +412,7 @@ class Operations(ABC, Generic[R]):
     def schedule_remove(
         self, name: str,
     ) -> R:
-        """Remove a schedule that was added."""
+        """Remove a schedule, cancelling waiting tasks."""
         return self._call("schedule_remove", locals())
 
     @returns(replies.ScheduleWriteReply)

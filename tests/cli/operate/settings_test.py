@@ -82,6 +82,22 @@ class Settings(program.Case):
         self.out("schedule", "resume", "file")
         self.assertEqual(list(self.schedules()), ["file"])
 
+    def test_a_changed_schedule_keeps_its_due_time_and_pause_and_names_its_tasks(self):
+        server = self.serve()
+        self.out("schedule", "add", "s", "--every", "24h", "--task", "old")
+        task = self.out("schedule", "run", "s").strip()
+        self.out("schedule", "pause", "s")
+        before = self.schedules()["s"]
+        said = self.expect(0, "schedule", "add", "s", "--every", "24h", "--task", "new").stderr
+        self.assertRegex(said, f"still paused.*{task}")
+        self.assertEqual(self.schedules()["s"], {**before, "task_title": "new"})
+        server.signal(signal.SIGKILL)
+        server.wait()
+        self.serve()
+        self.assertEqual(self.schedules()["s"], {**before, "task_title": "new"})
+        self.assertRegex(self.expect(0, "schedule", "rm", "s").stderr, f"cancelled.*{task}")
+        self.assertEqual(self.json("task", "show", task)["state"], "cancelled")
+
     def test_a_round_runs_by_its_schedule_and_by_hand(self):
         self.serve(config=FILE)
         agent = self.attached_agent("guard")
@@ -110,7 +126,7 @@ class Settings(program.Case):
         for _ in range(2):
             self.out("schedule", "add", "a", "k", "--every", "1h")
         for words, reason in (
-                (("add", "a", "k", "--every", "2h"), "remove it first"),
+                (("add", "a", "~task/x", "--every", "2h"), "reserved"),
                 (("add", "file", "k", "--every", "1h"), "choose another name"),
                 (("rm", "file"), "remove it there, or pause it"),
                 (("pause", "absent"), "there is no schedule 'absent'"),

@@ -508,7 +508,7 @@ export abstract class Operations {
     return this.call("schedule_list", { ...options });
   }
 
-  /** Remove a schedule that was added. */
+  /** Remove a schedule, cancelling waiting tasks. */
   scheduleRemove(
     name: Arguments["schedule_remove"]["name"],
     options?: Options<"schedule_remove", "name">,
