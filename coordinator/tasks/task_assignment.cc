@@ -255,6 +255,8 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
   if (failure.empty() || unconfirmed || claim.prefetched) {
     set_deadline(id, Instant::never());
     queue_.give_back(id, ready_at(step_.now(), stop_millis));
+    if (note_stop(found->second, claim, failure.empty() ? "given back" : "lost"))
+      changes.push_back(task_change(found->second));
   } else {
     TaskReport report;
     report.why = failure;

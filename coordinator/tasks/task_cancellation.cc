@@ -237,6 +237,7 @@ void TaskService::cancel_one(const std::string& id, const AgentId& by,
   // Neither the next task of its group nor a clean-up may overlap with the cancelled work.
   const bool keeps_place = claim != nullptr && (!found->second.group.empty() || awaited);
   if (claim != nullptr) {
+    note_stop(found->second, *claim, "cancelled");
     changes.push_back(claims_.cancel(*claim, keeps_place));
   } else if (const RecordPtr checkpoint = ledger_.find(claim_key(pattern));
              checkpoint && checkpoint->live()) {

@@ -90,6 +90,13 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   for (const std::string& dependency : task.after) unpin(dependency);
 }
 
+bool TaskService::note_stop(Task& task, const Claim& claim, const char* outcome) const {
+  if (claim.prefetched) return false;
+  task.stops.push_back({worker_name(claim.holder.agent, claim), step_.wall_millis(), outcome});
+  if (task.stops.size() > limits::kTaskFailures) task.stops.erase(task.stops.begin());
+  return true;
+}
+
 void TaskService::await_stop(const std::string& id) {
   stopping_.insert(id);
   pin(id);

@@ -154,6 +154,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Leaves the task in queue_. Invalidates `found`.
   void finish(TaskMap::iterator found, TaskState state, const AgentId& by,
               std::vector<Change>& changes);
+  // Records a run that ends without a report or a failure. False if the task had not started.
+  bool note_stop(Task& task, const Claim& claim, const char* outcome) const;
   // The delay of the retry if the attempt may have failed for lack of room, or else 0.
   [[nodiscard]] std::int64_t await_room(const std::string& id);
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.

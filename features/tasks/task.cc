@@ -94,12 +94,13 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
   return task;
 }
 
-Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& failures) {
-  const Json* value = fields.find("failures");
+Status read_failures(const DocumentFields& fields, const char* name,
+                     std::vector<TaskFailure>& failures) {
+  const Json* value = fields.find(name);
   if (value == nullptr) return {};
-  if (value->array() == nullptr) return fields.wrong("failures", "a list", *value);
+  if (value->array() == nullptr) return fields.wrong(name, "a list", *value);
   for (const Json& item : *value->array()) {
-    if (item.object() == nullptr) return fields.wrong("failures", "objects", item);
+    if (item.object() == nullptr) return fields.wrong(name, "objects", item);
     const DocumentFields of(kTask, *item.object());
     TaskFailure failure;
     std::string by;
@@ -282,6 +283,7 @@ std::string to_json(const Task& task, std::string_view earlier) {
   if (task.retry_after_millis > 0) out.add("retry_after_ms", task.retry_after_millis);
   if (task.retry_wall_millis > 0) out.add("retry_at", task.retry_wall_millis);
   out.add("state", to_text(task.state));
+  if (!task.stops.empty()) out.add("stops", failures_json(task.stops));
   out.add("title", task.title);
   if (!task.traceparent.empty()) out.add("traceparent", task.traceparent);
   return std::move(out).finish();
@@ -308,7 +310,8 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
         fields.read_whole("retry_after_ms", 0, kLatest, task->retry_after_millis),
         fields.read_whole("ended_at", 0, kLatest, task->ended_wall_millis),
         fields.read_whole("reported_under", 0, kLatest, reported_under),
-        read_failures(fields, task->failures)})
+        read_failures(fields, "failures", task->failures),
+        read_failures(fields, "stops", task->stops)})
     if (!read) return std::unexpected(read.error());
   const Result<TaskState> known = task_state_of(state);
   if (!known) return std::unexpected(known.error());

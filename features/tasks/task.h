@@ -6,7 +6,7 @@
 //
 //   given    title, body, needs, priority, after, always, retries, backoff_ms, deadline_ms,
 //            not_before or delay_ms, group, concurrency, rate, traceparent
-//   added    by, added_at, added, state; attempts, failures, retry_at, retry_after_ms;
+//   added    by, added_at, added, state; attempts, failures, stops, retry_at, retry_after_ms;
 //            ended_at, ended_by, reported_under, result
 //   granted  outcomes, only in the copy that the worker of an "always" task gets
 
@@ -69,8 +69,10 @@ struct Task {
   Revision added;
 
   TaskState state = TaskState::kOpen;
-  std::uint32_t attempts = 0;           // that failed, or whose worker was lost
-  std::vector<TaskFailure> failures;    // the last limits::kTaskFailures of them
+  std::uint32_t attempts = 0;         // that failed, or whose worker was lost
+  std::vector<TaskFailure> failures;  // the last limits::kTaskFailures of them
+  // The last runs that ended without a report or a failure. `why` is their outcome.
+  std::vector<TaskFailure> stops;
   std::int64_t retry_wall_millis = 0;   // not before; 0: at once
   std::int64_t retry_after_millis = 0;  // the delay that the last failure asked for
   std::int64_t ended_wall_millis = 0;

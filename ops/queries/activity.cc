@@ -1,6 +1,7 @@
 #include "ops/queries/activity.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -113,10 +114,17 @@ Result<Reply> call_task_attempts(ClientExecutor& executor, const Request& reques
     versions.pop_back();
     return item;
   };
+  auto stop = task.stops.begin();
+  const auto add_stops_before = [&](std::int64_t at) {
+    for (; stop != task.stops.end() && stop->wall_millis < at; ++stop)
+      add_ended(stop->by, stop->why.c_str(), stop->wall_millis);
+  };
   for (const TaskFailure& failure : task.failures) {
+    add_stops_before(failure.wall_millis);
     Json& item = add_ended(failure.by, "failed", failure.wall_millis).set("why", failure.why);
     if (!failure.output.empty()) item.set("output", failure.output);
   }
+  add_stops_before(INT64_MAX);
   if (task.state == TaskState::kDone) add_ended(task.ended_by, "done", task.ended_wall_millis);
   if (const std::optional<Claim>& held = found->holder) {
     const bool labelled = is_anonymous(held->holder.agent) && !held->label.empty();

@@ -122,6 +122,13 @@ void TaskTruth::take_failed(const Task& before, const Task& task, const Mutation
           task, task.failures.back().wall_millis + report->retry_after_millis.value_or(0), found);
     return;
   }
+  if (by == nullptr && task.failures == before.failures && task.attempts == before.attempts) {
+    Task stopped = before;
+    stopped.stops = task.stops;
+    if (task.stops.empty() || task != stopped)
+      found("tasks", fmt::format("{} was given back, and has changed", task.id));
+    return;
+  }
   const bool for_good = report && !report->retry;
   const bool uncounted =
       had_shortage_ && !for_good && task.retries > 0 && task.attempts == before.attempts;

@@ -901,6 +901,7 @@ class TaskRecord(TypedDict):
     state: Literal["open", "done", "dead", "cancelled"]
     attempts: NotRequired[int]
     failures: NotRequired[list[TaskFailure]]
+    stops: NotRequired[list[TaskFailure]]
     reported_under: NotRequired[int]
     retry_at: NotRequired[int]
     retry_after_ms: NotRequired[int]
@@ -1258,6 +1259,7 @@ class TaskInfo(TypedDict):
     state: Literal["open", "done", "dead", "cancelled"]
     attempts: NotRequired[int]
     failures: NotRequired[list[TaskFailure]]
+    stops: NotRequired[list[TaskFailure]]
     reported_under: NotRequired[int]
     retry_at: NotRequired[int]
     retry_after_ms: NotRequired[int]
@@ -1311,6 +1313,7 @@ class TaskInfoReply(Reply):
     state: Literal["open", "done", "dead", "cancelled"]
     attempts: int
     failures: list[TaskFailure]
+    stops: list[TaskFailure]
     reported_under: int
     retry_at: int
     retry_after_ms: int
@@ -1351,7 +1354,7 @@ class TaskInfoReply(Reply):
     ]) -> Literal["open", "done", "dead", "cancelled"]: ...
 
     @overload
-    def __getitem__(self, name: Literal["failures"]) -> list[TaskFailure]: ...
+    def __getitem__(self, name: Literal["failures", "stops"]) -> list[TaskFailure]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2824,7 +2827,7 @@ class TaskAttempt(TypedDict):
     """An attempt at a task."""
 
     worker: str
-    outcome: Literal["held", "failed", "done"]
+    outcome: Literal["held", "failed", "done", "cancelled", "given back", "lost"]
     why: NotRequired[str]
     output: NotRequired[str]
     started_ms: NotRequired[int]

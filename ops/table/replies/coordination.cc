@@ -185,6 +185,7 @@ TaskRecord: A task as it is stored
   state 'open'|'done'|'dead'|'cancelled': Its state
   attempts? integer: Number of attempts that failed or lost their worker
   failures? TaskFailure[]: The last five failures
+  stops? TaskFailure[]: The last five runs cancelled, given back or lost without a failure
   reported_under? integer: Fencing token of the last report that it is done or failed
   retry_at? integer: Earliest time of the next attempt, in Unix milliseconds
   retry_after_ms? integer: Delay that the last failure asked for

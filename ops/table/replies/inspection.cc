@@ -138,7 +138,7 @@ TaskLinksReply: The dependencies of a task
 
 TaskAttempt: An attempt at a task
   worker string: Who made it
-  outcome 'held'|'failed'|'done': How it ended; `held` while it runs
+  outcome 'held'|'failed'|'done'|'cancelled'|'given back'|'lost': How it ended; `held` while it runs
   why? string: Why it failed
   output? string: The end of the work's output; only the last failure has it
   started_ms? integer: When it started, in Unix milliseconds

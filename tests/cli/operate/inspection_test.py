@@ -192,6 +192,22 @@ class Inspection(program.Case):
         self.assertEqual(self.call("task_links", task_id="b")["after"][0]["state"], "done")
         self.assertEqual(self.call("task_links", task_id="c")["code"], "not_found")
 
+    def test_attempts_include_runs_that_were_given_back_or_cancelled(self):
+        self.begin()
+        for name, group in ("alone", {}), ("grouped", {"group": "g"}):
+            self.call("task_add", task_id=name, title="t", backoff="0s", **group)
+            grants = []
+            for op, arguments in (("task_fail", {"task_id": name}),
+                                  ("claim_release", {"pattern": f"~task/{name}"}),
+                                  ("task_cancel", {"task_id": name})):
+                self.call("task_claim", self.ada, of=name)
+                grants.append(self.call("claim_page")["items"][0]["since_ms"])
+                self.call(op, **arguments)
+            attempts = self.call("task_attempts", task_id=name)["items"]
+            self.assertEqual(
+                [(one["worker"], one["outcome"], one["started_ms"]) for one in attempts],
+                list(zip(["ada"] * 3, ["failed", "given back", "cancelled"], grants)))
+
     def test_an_outline_is_paged_and_folded(self):
         self.begin("--memory")
         for node, parent in zip("abcdef", [None, "a", "b", "c", "d", None]):

@@ -3323,6 +3323,8 @@ export type TaskInfo = {
   attempts?: number;
   /** The last five failures */
   failures?: TaskFailure[];
+  /** The last five runs cancelled, given back or lost without a failure */
+  stops?: TaskFailure[];
   /** Fencing token of the last report that it is done or failed */
   reported_under?: number;
   /** Earliest time of the next attempt, in Unix milliseconds */
@@ -5171,6 +5173,8 @@ export type TaskRecord = {
   attempts?: number;
   /** The last five failures */
   failures?: TaskFailure[];
+  /** The last five runs cancelled, given back or lost without a failure */
+  stops?: TaskFailure[];
   /** Fencing token of the last report that it is done or failed */
   reported_under?: number;
   /** Earliest time of the next attempt, in Unix milliseconds */
@@ -5707,7 +5711,7 @@ export type TaskAttempt = {
   /** Who made it */
   worker: string;
   /** How it ended; `held` while it runs */
-  outcome: "held" | "failed" | "done";
+  outcome: "held" | "failed" | "done" | "cancelled" | "given back" | "lost";
   /** Why it failed */
   why?: string;
   /** The end of the work's output; only the last failure has it */
