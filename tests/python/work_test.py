@@ -89,6 +89,27 @@ class Work(program.Case):
         self.assertEqual(bob.work(work, count=3), {"done": 2, "failed": 1})
         self.assertEqual(self.state("ignores"), ("dead", 1))
 
+    def test_assigning_a_checkpoint_raises_and_names_the_call_that_stores_one(self) -> None:
+        def work(task: waggle.Task) -> object:
+            if task.attempt == 1:
+                self.ada.claim_renew(task.pattern, checkpoint={"step": 3})
+                task.checkpoint = {"step": 4}
+            return task.checkpoint
+
+        self.ada.task_add("research", task_id="t", backoff=0)
+        with self.assertLogs("waggle", "WARNING"):
+            self.assertEqual(self.ada.work(work), {"failed": 1, "done": 1})
+        task = self.ada.task_show("t")
+        self.assertIn("claim_renew", task.failures[0]["why"])
+        self.assertEqual(task.result, {"step": 3})
+
+    def test_tasks_are_filtered_by_a_capability(self) -> None:
+        for name in "human", "llm":
+            self.ada.task_add(name, task_id=name, needs=name)
+        self.assertEqual([task["id"] for task in self.ada.task_list(needs="llm").tasks], ["llm"])
+        self.assertEqual(self.ada.task_retry_all(needs="llm").retried, [])
+        self.assertEqual(self.ada.task_cancel_all(needs="llm").cancelled, ["llm"])
+
     def test_a_long_task_keeps_no_short_ones_from_other_workers(self) -> None:
         self.add_short(60)
         bob = self.enterContext(waggle.Agent("bob", self.endpoint, timeout=PATIENCE))

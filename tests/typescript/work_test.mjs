@@ -88,6 +88,17 @@ await scenario("a throttled task is free, and its delay is kept or named", async
   assert.match(said, /work\(\) returns, but tasks are held back/);
 });
 
+await scenario(
+  "assigning a checkpoint throws, and names the call that stores one",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    const assign = (claim) => void (claim.checkpoint = "step 3");
+    await ada.taskAdd("research");
+    await assert.rejects(ada.nextTask(assign), /claimRenew/);
+    await assert.rejects(ada.hold("k", assign), /claimRenew/);
+  },
+);
+
 await scenario("a worker stays in its swarm if the server's default changes", async (swarm) => {
   const ada = await swarm.agent("ada");
   await ada.taskAdd("ask");

@@ -3,7 +3,7 @@
 import math
 import time
 from collections.abc import Callable
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, Never, TypeAlias
 
 from ._follow_ups import FollowUps
 from ._session import Session
@@ -21,12 +21,22 @@ class Claim:
     def __init__(self, session: Session, grant: Reply) -> None:
         self.pattern: str = grant["pattern"]
         self.token: int = grant["token"]
-        self.checkpoint: Any = value_of(grant.get("checkpoint", {}))  # of the previous holder
+        self._checkpoint: Any = value_of(grant.get("checkpoint", {}))
         self.lost = False
         self._session = session
         session.listen(self)
         for event in session.recent_losses.copy():  # one may have followed the grant at once
             self.on_event(event)
+
+    @property
+    def checkpoint(self) -> Any:
+        """What the previous holder stored. Store your own with claim_renew()."""
+        return self._checkpoint
+
+    @checkpoint.setter
+    def checkpoint(self, value: Never) -> None:
+        raise AttributeError("an assignment cannot store a checkpoint; call "
+                             f"agent.claim_renew({self.pattern!r}, checkpoint=...)")
 
     def on_event(self, event: Reply) -> None:
         if event["event"] == "claim_lost" and event["token"] == self.token:

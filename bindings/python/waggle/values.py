@@ -131,6 +131,8 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
     for name in [name for name in call if name in _CONVERTED]:
         if name in _KEYWORDS:
             call[name[:-1]] = call.pop(name)
+        elif name == "needs" and op != "task_add":
+            continue  # a filter takes one capability
         elif name in _LIST_ARGUMENTS:
             items = [call[name]] if _is_one_item(name, call[name]) else call[name]
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]

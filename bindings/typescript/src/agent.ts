@@ -1,7 +1,7 @@
 import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
 import { returnOf, Wait } from "./calls.js";
 import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
-import { type Claim, Lease, type Task } from "./claims.js";
+import { type Claim, Lease, type Task, refuseCheckpoint } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
 import { parseCursor } from "./cursors.js";
@@ -202,7 +202,12 @@ export class Agent extends Client {
       const result = await work({
         pattern: grant.pattern,
         token,
-        checkpoint,
+        get checkpoint() {
+          return checkpoint;
+        },
+        set checkpoint(_) {
+          refuseCheckpoint(grant.pattern);
+        },
         signal: scope.signal,
       });
       scope.detach();

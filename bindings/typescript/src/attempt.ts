@@ -1,7 +1,7 @@
 // One attempt at a task, following the life cycle in docs/features/workers.md.
 
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
-import type { Lease, Task } from "./claims.js";
+import { type Lease, refuseCheckpoint, type Task } from "./claims.js";
 import {
   Denied,
   isTemporary,
@@ -127,7 +127,12 @@ export class Attempt {
     return {
       pattern,
       token,
-      checkpoint,
+      get checkpoint() {
+        return checkpoint;
+      },
+      set checkpoint(_) {
+        refuseCheckpoint(pattern);
+      },
       get signal() {
         return scope.signal;
       },

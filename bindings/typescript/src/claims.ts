@@ -40,6 +40,12 @@ export interface Task<Body = Json> extends Claim {
   retryAfter?: Duration | string | null;
 }
 
+/** For the setter of `checkpoint`, since `readonly` does not stop JavaScript. */
+export function refuseCheckpoint(pattern: string): never {
+  const call = `agent.claimRenew(${JSON.stringify(pattern)}, { checkpoint })`;
+  throw new TypeError(`an assignment cannot store a checkpoint; call ${call}`);
+}
+
 type Cause = "cancelled" | "deadline" | "lost";
 
 // A new membership is not told about earlier claims, so only a renewal reveals their end.
