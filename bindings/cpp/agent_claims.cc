@@ -47,6 +47,7 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
   command.timeout = claim_timeout;
   const auto done = ask_for<ClaimDone>(std::move(command), what, stop);
   if (!done) return std::unexpected(done.error());
+  if (done->result.held_back) return failure(StatusCode::kOverloaded, done->result.text);
   Expected<HeldClaim> held = to_result(done->result);
   if (held) held->repeated = done->repeated;
   return held;

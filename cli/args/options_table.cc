@@ -163,7 +163,7 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       "environment.\n"
       "Exit code 0 marks the task done; any other fails the attempt. The command may also run\n"
       "`waggle task done` itself. It is stopped if the claim is lost or the deadline passes.\n"
-      "Exit codes: 0 all done, 1 a command failed or is still throttled, 3 or 6 there was no "
+      "Exit codes: 0 all done, 1 a command failed or tasks are held back, 3 or 6 there was no "
       "task.\n"
       "\n"
       "Example:\n"

@@ -101,9 +101,11 @@ class TaskWorker {
       if (run_.signal() != 0) return run_.signalled();
       if (!taken) return fail(taken.error(), line_.json);
       const bool none = taken->code == Code::kNotFound || taken->code == Code::kTimeout;
-      if (none && tally_.worked && index_ == 0 && taken->held_back) say(taken->text);
-      if (none && !taken->held_back) throttled_left = false;
-      if (none && (tally_.worked || index_ > 0)) break;
+      if (none && (tally_.worked || index_ > 0)) {
+        if (!tally_.held_back.exchange(taken->held_back) && taken->held_back) say(taken->text);
+        throttled_left = false;
+        break;
+      }
       const bool ended = taken->reason == Reason::kStaleToken;
       if (!ended && exit_code(taken->code) != 0)
         return fail({taken->code, taken->text}, line_.json);
@@ -140,14 +142,14 @@ class TaskWorker {
     const std::int64_t first = std::max(wait_millis_, std::exchange(min_wait_millis_, 0));
     // One worker announces the wait for all, and only once.
     bool quiet = index_ > 0;
-    std::optional<ClaimResult> refusal;  // the answer to the wait that the user asked for
+    std::optional<ClaimResult> refusal;  // to the user's wait, or the latest on held-back tasks
     for (std::int64_t wait = first;; wait = kIdleWaitMillis) {
       Result<ClaimResult> taken = run_.take(wait, std::exchange(quiet, true));
       const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout ||
                                   taken->code == Code::kUnavailable);
       tally_.busy.at(index_) = !none;
       if (!none || run_.signal() != 0) return taken;
-      if (!refusal) refusal = *taken;
+      if (!refusal || taken->held_back || refusal->held_back) refusal = *taken;
       if (std::ranges::none_of(tally_.busy, [](const auto& busy) { return busy.load(); }))
         return *refusal;
     }

@@ -26,6 +26,10 @@ int cannot_start_worker() {
   return kExitFailure;
 }
 
+int outcome_of_pool(int code, const WorkerTally& tally) {
+  return code == kExitDone && tally.held_back ? kExitFailure : code;
+}
+
 int supervise(std::map<pid_t, std::size_t> workers, WorkerTally& tally, Signals& signals) {
   int code = kExitDone;
   while (!workers.empty()) {
@@ -49,7 +53,7 @@ int supervise(std::map<pid_t, std::size_t> workers, WorkerTally& tally, Signals&
 int run_workers(std::size_t count, const std::function<int(std::size_t, WorkerTally&)>& work) {
   if (count <= 1) {
     WorkerTally tally;
-    return work(0, tally);
+    return outcome_of_pool(work(0, tally), tally);
   }
   void* const shared =
       mmap(nullptr, sizeof(WorkerTally), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -75,7 +79,7 @@ int run_workers(std::size_t count, const std::function<int(std::size_t, WorkerTa
       code = cannot_start_worker();
     }
   }
-  return std::max(code, supervise(std::move(workers), tally, signals));
+  return outcome_of_pool(std::max(code, supervise(std::move(workers), tally, signals)), tally);
 }
 
 }  // namespace waggle::cli

@@ -283,6 +283,9 @@ void TaskService::serve_waiters() {
     result.code = Code::kTimeout;
     result.text = paused ? paused->text : "no task became ready before the timeout";
     if (!paused) explain_held_back(timed_out, result);
+    if (paused)
+      result.held_back =
+          queue_.next(timed_out.wanted.pattern, timed_out.can, step_.now()).has_value();
     claims_.notify_waiter(timed_out, std::move(result));
   }
   if (!step_.may_delete()) return;

@@ -172,8 +172,9 @@ class TaskBoard {
   [[nodiscard]] Expected<std::string> add(const TaskDraft& task);
   // The next one that this worker can do. It is renewed until it ends; if it is lost,
   // AgentEvents::on_claim_lost tells of "~task/ID". Failures: kNotFound when none is ready,
-  // kTimeout when none was within `wait`. If a dependency's result cannot be fetched, the task is
-  // given back and that failure is returned.
+  // kTimeout when none was within `wait`, and kOverloaded instead of either while a rate, a pause
+  // or throttling holds tasks back. If a dependency's result cannot be fetched, the task is given
+  // back and that failure is returned.
   [[nodiscard]] Expected<HeldTask> claim(const WantedTask& wanted = {});
   // Claims a task as claim() does, runs `work` on this thread, and reports its result, failure or
   // exception. A stop is requested if the task is cancelled, misses its deadline or is lost, or

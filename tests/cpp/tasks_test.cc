@@ -221,7 +221,8 @@ BOOST_AUTO_TEST_CASE(a_board_limits_and_pauses_a_group_and_changes_its_tasks) {
   BOOST_TEST(board.resume("g").has_value());
   BOOST_TEST(take(board.claim()).id == "t:2");
   BOOST_TEST(take(board.groups()).at("g").throttled);
-  BOOST_TEST(!board.claim().has_value());
+  BOOST_TEST((board.claim().error().code == StatusCode::kOverloaded));
+  BOOST_TEST((board.claim({.wait = milliseconds(50)}).error().code == StatusCode::kOverloaded));
 }
 
 BOOST_AUTO_TEST_CASE(an_interrupt_ends_the_wait_of_a_worker_and_its_loop) {

@@ -39,7 +39,7 @@ class Throttling(program.Case):
 
         task_id = self.worker.task_add("ask", **options)["task_id"]
         with self.assertLogs("waggle", "INFO") as logs:
-            outcomes = self.worker.work(work, of=task_id)
+            outcomes = self.worker.work(work, of=task_id, count=1)
         return outcomes, self.worker.task_show(task_id), "\n".join(logs.output)
 
     def test_a_header_is_kept_and_a_delay_that_is_not_understood_is_named(self):
@@ -67,9 +67,14 @@ class Throttling(program.Case):
                 self.assertEqual(task["retry_after_ms"], millis)
         self.assertIsNone(waggle.Throttled(RuntimeError("429")).retry_after)
 
-    def test_work_says_so_if_it_returns_while_tasks_are_held_back(self):
-        _, _, logged = self.fail_with(waggle.Throttled("600"), group="api")
-        self.assertIn("WARNING:waggle:work() returns, but tasks are held back", logged)
+    def test_work_raises_if_it_ends_while_tasks_are_held_back(self):
+        for _ in range(2):
+            self.worker.task_add("ask", group="api", rate="1/h")
+        for wait, outcomes in (0, {"done": 1}), (0.2, {}):
+            with self.assertRaisesRegex(waggle.HeldBack, "limited to 1/h") as raised:
+                self.worker.work(lambda task: None, wait=wait)
+            self.assertEqual(raised.exception.outcomes, outcomes)
+        self.assertEqual(self.worker.work(print, of="other"), {})
 
     def test_a_draining_worker_is_listed_as_such(self):
         stop = threading.Event()

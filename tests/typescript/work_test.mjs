@@ -62,8 +62,10 @@ await scenario("a throttled task is free, and its delay is kept or named", async
       task.retryAfter = retryAfter;
       throw error;
     };
-    const outcomes = await ada.work(work, { of: id });
-    return { outcomes, task: await ada.taskShow(id), said: swarm.errors.splice(0).join("\n") };
+    const ended = await ada.work(work, { of: id }).catch((thrown) => thrown);
+    assert.equal(ended instanceof waggle.HeldBack, error instanceof waggle.Throttled);
+    const said = [...swarm.errors.splice(0), ended].join("\n");
+    return { outcomes: ended.outcomes, task: await ada.taskShow(id), said };
   };
   assert.equal((await failWith(new Error("429"), "120")).task.retry_after_ms, 120_000);
   const date = new Date(Date.now() + 600_000);
@@ -85,7 +87,7 @@ await scenario("a throttled task is free, and its delay is kept or named", async
   for (const text of [unclear.said, unclear.task.failures[0].why])
     assert.match(text, /not a delay/);
   const { said } = await failWith(new waggle.Throttled(null), undefined, { group: "api" });
-  assert.match(said, /work\(\) returns, but tasks are held back/);
+  assert.match(said, /HeldBack: tasks are held back/);
 });
 
 await scenario(

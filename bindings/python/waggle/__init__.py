@@ -10,7 +10,8 @@ from .claims import Claim, Task
 from .consensus import ConsensusManager, ConsensusResult
 from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
-from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, PermanentFailure,
+from .errors import (ClaimTimeout, Conflict, Denied, HeldBack, NotFound, Overloaded,
+                     PermanentFailure,
                      Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Throttled, Timeout,
                      Unavailable, UnknownId, Unsupported, WaggleError, WorkLost)
 from .interval import Interval
@@ -25,8 +26,9 @@ from .values import Detached, Reply, value_of
 __version__ = _native.version
 __all__ = [
     "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
-    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Detached", "Input",
-    "Interval", "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected",
+    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Detached", "HeldBack",
+    "Input", "Interval", "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure",
+    "Rejected",
     "Reply", "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
     "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped",
     "TaskTimeout", "Throttled", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",

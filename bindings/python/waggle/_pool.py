@@ -16,8 +16,8 @@ from ._ending import Ending
 from ._interrupts import is_from_signal
 from ._session import Results, Session, log
 from .claims import Task
-from .errors import (Conflict, NotFound, PermanentFailure, Rejected, TaskStopped, Throttled,
-                     Timeout, Unavailable, WaggleError)
+from .errors import (Conflict, HeldBack, NotFound, PermanentFailure, Rejected, TaskStopped,
+                     Throttled, Timeout, Unavailable, WaggleError)
 from .values import Call, Duration, checked, seconds
 
 STEP_SECONDS = 0.1  # the longest time between two steps
@@ -314,11 +314,13 @@ class Pool:
         return task
 
     def _refused(self, error: WaggleError) -> None:
-        if isinstance(error, (NotFound, Conflict)):
+        held_back = error.reply.get("held_back")
+        if held_back or isinstance(error, (NotFound, Conflict)):
             if self._claim_is_last:
                 self._claims_left = 0
-                if error.reply.get("held_back"):
-                    log.warning("work() returns, but %s", error)
+                if held_back:
+                    self._error = HeldBack(str(error), {**error.reply, "code": HeldBack.code})
+                    self._error.outcomes = self._outcomes
         elif isinstance(error, (Timeout, Unavailable)):
             if not self._announced_outage:
                 log.warning("cannot get a task, retrying: %s", error)

@@ -176,6 +176,7 @@ class Agent(AgentBase[Reply]):
         is set, or on SIGINT or SIGTERM. It waits for the running functions first. SIGTERM and
         `stop` let them run for up to `grace` before stopping them. While tasks
         are short, up to `batch` are fetched at once, and a thread runs one after another.
+        Raises HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
         """
         if inspect.iscoroutinefunction(function):
             raise Rejected("a coroutine function needs an AsyncAgent")

@@ -235,6 +235,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         is set, when it is cancelled, or on SIGINT or SIGTERM. It waits for the running functions
         first. SIGTERM and `stop` let them run for up to `grace`. While tasks are short,
         up to `batch` are fetched at once.
+        Raises HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
         """
         loop, woken, is_waking = self._attach(), asyncio.Event(), False
         running: set[asyncio.Task[None]] = set()

@@ -84,6 +84,12 @@ class Overloaded(Unavailable):
     code = "overloaded"
 
 
+class HeldBack(Overloaded):
+    """work() has ended while a rate, a pause or throttling holds back tasks that it could run."""
+
+    outcomes: Mapping[str, int] = {}  # what work() would have returned
+
+
 class Timeout(WaggleError, TimeoutError):
     """No answer arrived. A write may still apply."""
     code = "timeout"

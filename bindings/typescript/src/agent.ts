@@ -246,6 +246,7 @@ export class Agent extends Client {
   /**
    * Runs `work` on tasks as nextTask() does, up to `workers` at once, and returns a count of each
    * outcome. Exceptions go to onError. It outlasts outages, and stops on SIGINT or SIGTERM.
+   * Throws HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
    */
   async work<Body = Json>(
     work: (task: Task<Body>) => Input | void | Promise<Input | void>,
@@ -281,7 +282,7 @@ export class Agent extends Client {
     const worker = { stop: (name: string) => supervisor.onSignal(name), close: () => this.close() };
     try {
       const run = () =>
-        runPool(claim, attempt, limits, stop.signal, report).finally(() => batches.returnWaiting());
+        runPool(claim, attempt, limits, stop.signal).finally(() => batches.returnWaiting());
       const outcomes = await stoppingOnSignals(worker, run);
       if (closed.aborted && !(closed.reason instanceof Closed)) throw closed.reason;
       if (supervisor.failure) throw supervisor.failure;

@@ -96,7 +96,7 @@ export class Closed extends Unavailable {}
 /** A queue or rate limit is full. */
 export class Overloaded extends Unavailable {
   protected static override readonly defaultCode = "overloaded";
-  override readonly name = "Overloaded";
+  override readonly name: string = "Overloaded";
 }
 
 /** No answer arrived. A write may have been applied. */

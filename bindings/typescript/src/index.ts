@@ -47,4 +47,4 @@ export type { SharedText, SharedTextOptions } from "./shared_text.js";
 export type { ByteSource } from "./uploads.js";
 export { type Duration, type Input, type Value, valueOf } from "./values.js";
 export type { Ballot, ProposalHandler } from "./voter.js";
-export type { Outcomes } from "./worker_pool.js";
+export { HeldBack, type Outcomes } from "./worker_pool.js";

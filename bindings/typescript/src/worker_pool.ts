@@ -2,9 +2,29 @@
 
 import type { Outcome } from "./attempt.js";
 import { backOff, pause } from "./cancellation.js";
-import { Conflict, isTemporary, NotFound, Rejected, WaggleError } from "./errors.js";
+import {
+  Conflict,
+  isTemporary,
+  NotFound,
+  Overloaded,
+  Rejected,
+  type WaggleError,
+} from "./errors.js";
 
 export type Outcomes = Partial<Record<Outcome, number>>;
+
+/** work() has ended while a rate, a pause or throttling holds back tasks that it could run. */
+export class HeldBack extends Overloaded {
+  override readonly name = "HeldBack";
+
+  /** `outcomes` is what work() would have returned. */
+  constructor(
+    refusal: WaggleError,
+    readonly outcomes: Outcomes,
+  ) {
+    super(refusal.message, { ...refusal.reply, code: "overloaded" });
+  }
+}
 
 export interface PoolLimits {
   workers: number;
@@ -23,7 +43,6 @@ export async function runPool<Grant>(
   attempt: (grant: Grant, completing: () => void) => Promise<Outcome>,
   { workers, count, batch, wait: idleLimit }: PoolLimits,
   stop: AbortSignal,
-  warn?: (warning: WaggleError) => void,
 ): Promise<Outcomes> {
   for (const [name, number] of Object.entries({ workers, count, batch }))
     if (!(number >= 1 && Math.floor(number) === number))
@@ -79,8 +98,7 @@ export async function runPool<Grant>(
         if (isTemporary(error)) await backOff(++failures, stop);
         else if (!(error instanceof NotFound || error instanceof Conflict)) throw error;
         else if (idle && wait <= LONGEST_WAIT) {
-          if (error.reply.held_back)
-            warn?.(new WaggleError(`work() returns, but ${error.message}`, error.reply));
+          if (error.reply.held_back) throw new HeldBack(error, outcomes);
           break;
         }
       }

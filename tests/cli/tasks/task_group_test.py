@@ -29,6 +29,14 @@ class TaskGroups(program.Case):
         self.assertEqual(self.out("task", "groups").splitlines()[1].split(),
                          ["g", "throttled", "0", "1", "-", "2/h"])
 
+    def test_a_worker_fails_if_it_leaves_tasks_held_back(self) -> None:
+        for number, options in enumerate(((), ("--workers", "3"), ("--wait", "200ms"))):
+            for name in "ab":
+                self.out("task", "add", "t", "--id", f"{number}{name}", "--group", str(number),
+                         "--rate", "1/h")
+            done = self.expect(1, "task", "run", "--of", f"{number}*", *options, "--", "true")
+            self.assertRegex(done.stderr, f"(?s){number}a: done.*tasks are held back")
+
     def test_a_waiting_worker_gets_tasks_as_the_window_moves(self) -> None:
         for name in "abc":
             self.add(name, "1/300ms")
