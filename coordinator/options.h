@@ -84,6 +84,7 @@ struct CoordinatorOptions {
 // For messages. Each of these commands is admitted while a swarm is full.
 inline constexpr const char* kHowToMakeRoom =
     "delete keys, run or cancel tasks, acknowledge mail (`waggle state rm`, `task run`, `task "
-    "cancel`, `message ack`), keep fewer ended tasks (limits.ended_task_bytes)";
+    "cancel`, `message ack`), read results (`task wait`), keep fewer ended tasks "
+    "(limits.ended_task_time, limits.ended_task_bytes)";
 
 }  // namespace waggle

@@ -174,8 +174,8 @@ const Setting kServerSettings[] = {
                     config.ended_task_millis);
      }},
     {"limits", "ended_task_bytes", "WAGGLE_ENDED_TASK_BYTES", "\"32MiB\"",
-     "Maximum size of a swarm's done and cancelled tasks; at most a quarter of state_bytes_max\n"
-     "and a sixteenth of memory_budget is used. Beyond it, the oldest are deleted early.",
+     "Maximum size of a swarm's ended tasks without unread results; at most a quarter of\n"
+     "state_bytes_max and a sixteenth of memory_budget. Beyond it, the oldest are deleted early.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.ended_task_bytes);
      }},

@@ -120,6 +120,10 @@ void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
     result.changes.push_back({key, std::move(record)});
     bytes += attached_size(result.changes.back());
   }
+  // While a task is open, the sender asks again, and drops these results.
+  if (result.code == Code::kTimeout) return;
+  for (const Change& change : result.changes)
+    tasks_.note_read(std::string(task_id_of(change.key.value())));
 }
 
 std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {

@@ -55,6 +55,13 @@ std::int64_t throttle_millis(const Task& task, std::optional<std::int64_t> named
   return std::max(first, std::min(first << std::min(repeats, 16U), kDoubledThrottleMillisMax));
 }
 
+bool has_result(const Change& task) {
+  const std::string& document = register_in(task.record.get())->bytes;
+  const std::string_view result = member_text(document, "result");
+  if (result.empty()) return !member_text(document, "result_detached").empty();
+  return result != "null" && result != R"("")";
+}
+
 Revision revision_added(const Record* task) {
   const Register* const document = register_in(task);
   if (document == nullptr) return {};
@@ -84,10 +91,22 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   lost_prefetched_.erase(task.id);
   without_room_since_.erase(task.id);
   set_deadline(task.id, Instant::never());
-  ended_.add({task.id, task.ended_wall_millis, retained_bytes(changes.back())});
+  const bool unread = task.result && has_result(changes.back());
+  if (unread) ledger_.capacity().note_task_data();
+  ended_.add({task.id, task.ended_wall_millis, retained_bytes(changes.back()), unread});
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
-  for (const std::string& dependency : task.after) unpin(dependency);
+  for (const std::string& dependency : task.after) {
+    if (state == TaskState::kDone) note_read(dependency);
+    unpin(dependency);
+  }
+}
+
+void TaskService::note_read(const std::string& id) {
+  if (!done_.contains(id)) return;
+  const RecordPtr record = ledger_.find(task_key(id));
+  const std::string_view ended_at = member_text(register_in(record.get())->bytes, "ended_at");
+  ended_.note_read(id, parse_number<std::int64_t>(ended_at).value_or(0), step_.wall_millis());
 }
 
 bool TaskService::note_stop(Task& task, const Claim& claim, const char* outcome) const {
@@ -163,7 +182,7 @@ void TaskService::warn_of_early_eviction() {
   if (step_.now() < next_eviction_alarm_) return;
   next_eviction_alarm_ = step_.now() + kEvictionAlarmInterval;
   step_.deliver(
-      Alarm{fmt::format("swarm '{}' deletes ended tasks and their results before "
+      Alarm{fmt::format("swarm '{}' deletes ended tasks with no unread result before "
                         "limits.ended_task_time, because they "
                         "exceed {} bytes; raise limits.ended_task_bytes, which may be a quarter of "
                         "limits.state_bytes_max and a sixteenth of coordinator.memory_budget, "
@@ -174,6 +193,8 @@ void TaskService::warn_of_early_eviction() {
 void TaskService::evict_ended() {
   // The pins of waits are not stored, so after a start their senders need time to ask again.
   if (!step_.may_delete() || step_.restarted_within(ledger_.id(), kWaitLease)) return;
+  // A reader whose answer was lost asks again within that time.
+  ended_.confirm_reads(step_.wall_millis() - kWaitLease.count);
   std::uint64_t bytes_max = ended_bytes_max();
   // Making some room spares the next reports a second commit.
   if (ended_.bytes() > bytes_max) {
@@ -261,8 +282,9 @@ void TaskService::restore() {
     if (!task) {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
-      ended.push_back(
-          {record->version, {task->id, task->ended_wall_millis, retained_bytes({key, record})}});
+      ended.push_back({record->version,
+                       {task->id, task->ended_wall_millis, retained_bytes({key, record}),
+                        has_result({key, record})}});
       if (task->state == TaskState::kDone) done_.insert(task->id);
       if (const Claim* claim = claims_.table().find(key.value()); claim && claim->stopping) {
         task->after.clear();

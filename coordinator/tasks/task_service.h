@@ -87,6 +87,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // A pinned task is retained after it has ended. Pins are counted, and a clear removes them.
   void pin(const std::string& id) { ended_.pin(id); }
   void unpin(const std::string& id) { ended_.unpin(id); }
+  // A wait or a dependent has got the task's result, which can then be deleted early.
+  void note_read(const std::string& id);
 
  private:
   using TaskMap = std::map<std::string, Task, std::less<>>;

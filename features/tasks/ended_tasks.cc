@@ -6,16 +6,37 @@
 namespace waggle {
 
 void EndedTasks::add(Ended task) {
+  if (task.unread)
+    unread_.emplace(task.wall_millis, std::move(task));
+  else
+    keep(std::move(task));
+}
+
+void EndedTasks::keep(Ended task) {
   bytes_ += task.bytes;
-  kept_.push_back(std::move(task));
+  kept_.emplace(task.wall_millis, std::move(task));
+}
+
+void EndedTasks::note_read(const std::string& id, std::int64_t ended_at, std::int64_t wall_millis) {
+  const auto [first, last] = unread_.equal_range(ended_at);
+  const auto task = std::find_if(first, last, [&](const auto& one) { return one.second.id == id; });
+  if (task != last) sent_.emplace(wall_millis, std::move(unread_.extract(task).mapped()));
+}
+
+void EndedTasks::confirm_reads(std::int64_t sent_by) {
+  while (!sent_.empty() && sent_.begin()->first <= sent_by)
+    keep(std::move(sent_.extract(sent_.begin()).mapped()));
 }
 
 void EndedTasks::remove(const std::string& id) {
-  const auto task = std::ranges::find(kept_, id, &Ended::id);
-  if (task == kept_.end()) return;
-  bytes_ -= task->bytes;
-  kept_.erase(task);
-  forget(id);
+  for (ByTime* tasks : {&kept_, &unread_, &sent_}) {
+    const auto task =
+        std::ranges::find_if(*tasks, [&](const auto& one) { return one.second.id == id; });
+    if (task == tasks->end()) continue;
+    if (tasks == &kept_) bytes_ -= task->second.bytes;
+    tasks->erase(task);
+    return forget(id);
+  }
 }
 
 void EndedTasks::note_cancelled(const std::string& id, Cancelled task) {
@@ -56,18 +77,18 @@ void EndedTasks::unpin(const std::string& id) {
     if (--pins_.at(ids.front()) > 0) continue;
     pins_.erase(ids.front());
     push_dependencies(ids.front(), ids);
-    if (auto overdue = overdue_.extract(ids.front())) {
-      bytes_ += overdue.mapped().bytes;
-      kept_.push_front(std::move(overdue.mapped()));
-    }
+    if (auto overdue = overdue_.extract(ids.front())) keep(std::move(overdue.mapped()));
   }
 }
 
 std::vector<std::string> EndedTasks::take_due(std::int64_t ended_by, std::uint64_t bytes_max,
                                               std::size_t most) {
   std::vector<std::string> due;
-  for (; !kept_.empty() && due.size() < most; kept_.pop_front()) {
-    Ended& oldest = kept_.front();
+  for (std::size_t left = most; left > 0 && !unread_.empty() && unread_.begin()->first <= ended_by;
+       --left)
+    keep(std::move(unread_.extract(unread_.begin()).mapped()));
+  for (; !kept_.empty() && due.size() < most; kept_.erase(kept_.begin())) {
+    Ended& oldest = kept_.begin()->second;
     if (oldest.wall_millis > ended_by && bytes_ <= bytes_max) break;
     bytes_ -= oldest.bytes;
     if (pins_.contains(oldest.id)) {

@@ -21,6 +21,7 @@ class EndedTasks {
     std::string id;
     std::int64_t wall_millis = 0;
     std::size_t bytes = 0;
+    bool unread = false;  // it has a result that nobody has read, and is deleted only by its age
   };
 
   // What an "always" task behind a cancelled one still waits for.
@@ -31,8 +32,12 @@ class EndedTasks {
     std::set<std::string> awaited = {};
   };
 
-  // Tasks are deleted in the order in which they were added.
+  // The task that ended first is deleted first.
   void add(Ended task);
+  // The result of the task that ended at `ended_at` has been sent to a reader.
+  void note_read(const std::string& id, std::int64_t ended_at, std::int64_t wall_millis);
+  // The results that were sent by that time have arrived, and can be deleted early.
+  void confirm_reads(std::int64_t sent_by);
   // A pinned task is not deleted. Pins are counted, and may be set before the task ends.
   void pin(const std::string& id);
   void unpin(const std::string& id);
@@ -46,17 +51,23 @@ class EndedTasks {
   // Removes and returns up to `most` tasks that ended by `ended_by` or exceed `bytes_max`.
   [[nodiscard]] std::vector<std::string> take_due(std::int64_t ended_by, std::uint64_t bytes_max,
                                                   std::size_t most);
-  // Without the tasks that are kept only because they are pinned.
+  // Without unread results, and the tasks that are kept only because they are pinned.
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
  private:
+  using ByTime = std::multimap<std::int64_t, Ended>;
+
+  void keep(Ended task);
   void push_dependencies(const std::string& id, std::deque<std::string>& ids) const;
   void forget(const std::string& id);
 
   std::map<std::string, Cancelled> cancelled_;
   std::set<std::pair<std::string, std::string>> edges_;  // from a dependency to a cancelled task
-  std::deque<Ended> kept_;                               // oldest first
-  std::uint64_t bytes_ = 0;
+  // A task is in one of these three, or in overdue_.
+  ByTime kept_;              // by their end
+  ByTime unread_;            // by their end
+  ByTime sent_;              // by the time of note_read()
+  std::uint64_t bytes_ = 0;  // of kept_
   std::map<std::string, std::size_t> pins_;
   std::map<std::string, Ended> overdue_;  // were due while pinned
 };

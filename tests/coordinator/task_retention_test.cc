@@ -90,8 +90,37 @@ BOOST_AUTO_TEST_CASE(detached_results_shorten_the_time_of_ended_tasks_only_witho
       const ClaimResult taken = bench.take("b", TaskBench::key(std::to_string(i)));
       BOOST_TEST(bench.report("b", taken, fmt::format(R"({{"state":"done","result":"{}"}})", text))
                      .changed);
+      bench.await_tasks({std::to_string(i)});
     }
+    bench.pass(12'000);
     BOOST_TEST(bench.exists("~task/0") == (level == Level::kDurable));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(only_a_result_that_is_empty_or_was_read_is_deleted_early) {
+  CoordinatorOptions options = keeping(60'000);
+  options.ended_task_bytes = 1;
+  TaskBench before(options);
+  for (const std::string id : {"unread", "awaited", "part", "empty"}) {
+    before.add(id);
+    const std::string json =
+        fmt::format(R"({{"state":"done","result":{}}})", id == "empty" ? "null" : "1");
+    BOOST_REQUIRE(before.report("b", before.take("b", TaskBench::key(id)), json).changed);
+  }
+  TaskBench restarted(options, before.stored());
+  for (TaskBench* bench : {&before, &restarted}) {
+    bench->add("sum", R"(,"after":["part"])");
+    bench->pass(12'000);
+    BOOST_TEST(!bench->exists("~task/empty"));
+    bench->complete("sum");
+    bench->await_tasks({"awaited"});
+    bench->pass(5'000);
+    BOOST_TEST(bench->exists("~task/awaited"));  // the answer may have been lost
+    bench->pass(7'000);
+    BOOST_TEST((!bench->exists("~task/awaited") && !bench->exists("~task/part")));
+    BOOST_TEST(bench->exists("~task/unread"));
+    bench->pass(38'000);
+    BOOST_TEST(!bench->exists("~task/unread"));
   }
 }
 
