@@ -4,6 +4,7 @@ import asyncio
 import contextvars
 import multiprocessing
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -29,6 +30,13 @@ def work(task):
     print("working", file=sys.stderr)
     time.sleep(600)
 waggle.Agent("eve", sys.argv[1], timeout=40).work(work)
+"""
+CRASHING_WORK = """
+import os, sys, waggle
+def work(task):
+    if task.id == sys.argv[2]:
+        os._exit(9)
+waggle.Agent(sys.argv[2], sys.argv[1], timeout=40).work(work, ttl=600)
 """
 EXITING_SUBTASK = """
 import asyncio, sys, waggle
@@ -66,9 +74,10 @@ class Work(program.Case):
 
     def test_short_tasks_run_once_and_in_order_and_count_leaves_the_rest(self) -> None:
         ids, ran = self.add_short(120), []
-        self.assertEqual(self.ada.work(lambda task: ran.append(task.id), count=97), {"done": 97})
+        self.assertEqual(self.ada.work(lambda task: ran.append(task.id), count=97, batch=10),
+                         {"done": 97})
         self.assertEqual(self.ada.claim_list()["claims"], [])
-        self.assertEqual(self.ada.work(lambda task: ran.append(task.id), batch=1), {"done": 23})
+        self.assertEqual(self.ada.work(lambda task: ran.append(task.id)), {"done": 23})
         self.assertEqual(ran, ids)
         self.assertRaises(waggle.Rejected, self.ada.work, print, batch=0)
 
@@ -119,8 +128,18 @@ class Work(program.Case):
             if task.id == "t029":
                 bob.work(lambda task: attempts.append(task.attempt), count=30, wait=PATIENCE)
 
-        self.assertEqual(self.ada.work(work), {"done": 30})
+        self.assertEqual(self.ada.work(work, batch=10), {"done": 30})
         self.assertEqual(attempts, [1] * 30)
+
+    def test_a_crash_loses_no_report_of_a_finished_task(self) -> None:
+        ids = self.add_short(60)
+        crashes = ["t018", "t037", "t055"]
+        for task_id in crashes:
+            command = [sys.executable, "-c", CRASHING_WORK, self.endpoint, task_id]
+            self.assertEqual(subprocess.run(command, timeout=PATIENCE).returncode, 9)
+            self.out("task", "cancel", task_id)
+            self.assertEqual([task["id"] for task in self.ada.task_list().tasks],
+                             ids[ids.index(task_id) + 1:])
 
     def test_short_tasks_are_sent_together_and_keep_their_own_results(self) -> None:
         def work(task: waggle.Task) -> object:
@@ -130,7 +149,7 @@ class Work(program.Case):
         ids, reused, session = self.add_short(100), [], self.ada._session
         submit = self.enterContext(mock.patch.object(session, "submit", wraps=session.submit))
         with self.assertLogs("waggle", "WARNING"):
-            self.assertEqual(self.ada.work(work), {"done": 98, "failed": 2})
+            self.assertEqual(self.ada.work(work, batch=10), {"done": 98, "failed": 2})
         shared = {call.args[0][0]["op"] for call in submit.call_args_list if len(call.args[0]) > 1}
         self.assertEqual(shared, {"task_claim", "task_done"})
         for task_id in set(ids) - {"t050", "t060"}:
@@ -147,11 +166,11 @@ class Work(program.Case):
                 count(task, await bob.get("n"))
 
             async with waggle.AsyncAgent("bob", self.endpoint, timeout=PATIENCE) as bob:
-                await bob.work(work)
+                await bob.work(work, batch=10)
                 self.assertEqual(await bob.get("n"), 48)
 
         self.add_short(120)
-        self.ada.work(lambda task: count(task, self.ada.get("n", 0)), count=60)
+        self.ada.work(lambda task: count(task, self.ada.get("n", 0)), count=60, batch=10)
         self.assertEqual(self.ada.get("n"), 24)
         asyncio.run(main())
 
@@ -163,7 +182,7 @@ class Work(program.Case):
 
         async def main() -> None:
             async with waggle.AsyncAgent("bob", self.endpoint, timeout=PATIENCE) as bob:
-                self.assertEqual(await bob.work(work), {"done": 35})
+                self.assertEqual(await bob.work(work, batch=10), {"done": 35})
 
         self.add_short(60)
         asyncio.run(main())
@@ -175,7 +194,7 @@ class Work(program.Case):
                 stop.set()
 
         ids, ran, stop = self.add_short(60), [], threading.Event()
-        self.assertEqual(self.ada.work(work, stop=stop, grace=PATIENCE), {"done": 35})
+        self.assertEqual(self.ada.work(work, stop=stop, grace=PATIENCE, batch=10), {"done": 35})
         self.until(lambda: not self.ada.claim_list()["claims"], "the releases")
         self.assertEqual(self.ada.work(work), {"done": 25})
         self.assertEqual(ran, [(task_id, 1) for task_id in ids])
@@ -189,7 +208,8 @@ class Work(program.Case):
         self.add_short(60)
         plain, stop = self.ada._session.submit, threading.Event()
         with mock.patch.object(self.ada._session, "submit", submit):
-            self.ada.work(lambda task: task.id == "t034" and stop.set(), stop=stop, grace=PATIENCE)
+            self.ada.work(lambda task: task.id == "t034" and stop.set(), stop=stop, grace=PATIENCE,
+                          batch=10)
         self.until(lambda: not self.ada.claim_list()["claims"], "the releases")
 
     def test_a_task_inherits_no_context_or_claim_from_the_one_before(self) -> None:
@@ -204,7 +224,7 @@ class Work(program.Case):
             else:
                 self.assertRaises(waggle.Conflict, self.ada.claim, "k")
 
-        self.assertEqual(self.ada.work(work), {"done": 20})
+        self.assertEqual(self.ada.work(work, batch=10), {"done": 20})
 
     def test_workers_run_at_once_and_wait_for_what_they_make_ready(self) -> None:
         self.add("a", "b", "c")

@@ -130,7 +130,7 @@ await scenario("short tasks run in order, and a long one keeps none from others"
     if (ran.push(id) === 30)
       await bob.work(({ attempt }) => attempts.push(attempt), { count: 30, wait: PATIENCE });
   };
-  assert.deepEqual(await ada.work(work), { done: 30 });
+  assert.deepEqual(await ada.work(work, { batch: 10 }), { done: 30 });
   assert.deepEqual(ran, ids.slice(0, 30));
   assert.deepEqual(attempts, Array(30).fill(1));
 });
@@ -319,7 +319,7 @@ await scenario(
   async (swarm) => {
     const ada = await swarm.agent("ada");
     await Promise.all(Array.from({ length: 30 }, () => ada.taskAdd("job")));
-    assert.deepEqual(await ada.work(() => {}, { ttl: "1h" }), { done: 30 });
+    assert.deepEqual(await ada.work(() => {}, { ttl: "1h", batch: 10 }), { done: 30 });
   },
   (swarm) => ["--access-rules", swarm.file("rules.toml", WITHOUT_CLAIMS)],
 );
@@ -337,10 +337,23 @@ await scenario(
     const isShared = (name) =>
       swarm.requests.some(({ operations }) => operations.filter((one) => one === name).length > 1);
     await addShort(ada, 100);
-    const outcomes = await ada.work(({ id }) => (id === "t150" ? NaN : id));
+    const outcomes = await ada.work(({ id }) => (id === "t150" ? NaN : id), { batch: 10 });
     assert.deepEqual(outcomes, { done: 99, failed: 1 });
     assert.equal(swarm.errors.splice(0).length, 1);
     assert(isShared("task_claim") && isShared("task_done"));
+  },
+);
+
+await scenario(
+  "by default, a task starts only after the last one's report is sent",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    const ids = await addShort(ada, 40);
+    const outcomes = await ada.work(({ id }) => {
+      const sent = swarm.requests.flatMap(({ operations }) => operations);
+      assert.equal(sent.filter((one) => one === "task_done").length, ids.indexOf(id));
+    });
+    assert.deepEqual(outcomes, { done: 40 });
   },
 );
 
@@ -348,21 +361,27 @@ await scenario("a task sees the writes of the one before", async (swarm) => {
   const ada = await swarm.agent("ada");
   await ada.put("n", 0);
   await addShort(ada, 60);
-  await ada.work(async ({ id, writes }) => {
-    // The others let a batch begin.
-    if (id.slice(1) % 20 >= 12) writes.n = (await ada.get("n")) + 1;
-  });
+  await ada.work(
+    async ({ id, writes }) => {
+      // The others let a batch begin.
+      if (id.slice(1) % 20 >= 12) writes.n = (await ada.get("n")) + 1;
+    },
+    { batch: 10 },
+  );
   assert.equal(await ada.get("n"), 24);
 });
 
 await scenario("work that has blocked the event loop holds up no more reports", async (swarm) => {
   const ada = await swarm.agent("ada");
   const ids = await addShort(ada, 40);
-  const outcomes = await ada.work(({ id }) => {
-    const sent = swarm.requests.flatMap(({ operations }) => operations);
-    if (id > "t115") assert(sent.filter((one) => one === "task_done").length >= ids.indexOf(id));
-    if (id === "t115") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
-  });
+  const outcomes = await ada.work(
+    ({ id }) => {
+      const sent = swarm.requests.flatMap(({ operations }) => operations);
+      if (id > "t115") assert(sent.filter((one) => one === "task_done").length >= ids.indexOf(id));
+      if (id === "t115") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+    },
+    { batch: 10 },
+  );
   assert.deepEqual(outcomes, { done: 40 });
 });
 
@@ -373,7 +392,7 @@ await scenario("a drain reports the finished short tasks and returns the others"
     assert.equal(attempt, 1);
     if (ran.push(id) === 35) controller.abort();
   };
-  const options = { signal: controller.signal, grace: PATIENCE, ttl: "1h" };
+  const options = { signal: controller.signal, grace: PATIENCE, ttl: "1h", batch: 10 };
   assert.deepEqual(await ada.work(work, options), { done: 35 });
   await until(async () => (await ada.claimList()).claims.length === 0);
   assert.deepEqual(await ada.work(work), { done: 25 });

@@ -72,7 +72,8 @@ class Pool:
         self._stop_event = stop
         self._wake = wake
         self._running: dict[Task, _Attempt] = {}
-        # These occupy a worker. So does a report with writes, which the next task must see.
+        # These occupy a worker. So does a report with writes, which the next task must see, or one
+        # that waits for follow-ups, which a crash in the next task would lose.
         self._working: set[Task] = set()
         self._abandoned: set[Task] = set()  # their functions still run
         self._ending = threading.Lock()
@@ -180,8 +181,9 @@ class Pool:
             if not attempt or attempt.ending:
                 return False
             defers = self._batches.note_end(task, time.monotonic() - attempt.started_at)
+            reports_now = task._follow_ups.is_empty()
             attempt.ending = Ending(task, error, self._wake, defers)
-            if not task.writes:
+            if reports_now and not task.writes:
                 self._working.discard(task)
         self._batches.note_report()
         if attempt.ending.outcome:  # its wake-up may have come before the assignment

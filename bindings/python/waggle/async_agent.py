@@ -227,14 +227,14 @@ class AsyncAgent(AgentBase[Async[Reply]]):
     async def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
                    of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
                    count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0,
-                   batch: int = 10) -> collections.Counter[str]:
+                   batch: int = 1) -> collections.Counter[str]:
         """Runs `function` on up to `workers` tasks at once. Returns a count of each outcome.
 
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
         is set, when it is cancelled, or on SIGINT or SIGTERM. It waits for the running functions
         first. SIGTERM and `stop` let them run for up to `grace`. While tasks are short,
-        up to `batch` are fetched at once.
+        up to `batch` are fetched and reported at once, and a crash can make that many run again.
         Raises HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
         """
         loop, woken, is_waking = self._attach(), asyncio.Event(), False

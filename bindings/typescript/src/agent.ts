@@ -64,7 +64,7 @@ export interface WorkOptions extends Pick<TaskOptions, "can" | "of" | "ttl"> {
   wait?: Duration;
   /** End after this many tasks. */
   count?: number;
-  /** While tasks are short, up to this many are fetched at once. The default is 10. */
+  /** Fetches and reports up to this many short tasks at once, which a crash can repeat. Default: 1. */
   batch?: number;
   /** Stops the work, and returns its tasks without counting an attempt. */
   signal?: AbortSignal;
@@ -252,7 +252,7 @@ export class Agent extends Client {
     work: (task: Task<Body>) => Input | void | Promise<Input | void>,
     { signal, ...options }: WorkOptions = {},
   ): Promise<Outcomes> {
-    const { workers = 1, count = Infinity, batch = 10, wait = 0, grace = 0, ...wanted } = options;
+    const { workers = 1, count = Infinity, batch = 1, wait = 0, grace = 0, ...wanted } = options;
     if (typeof work !== "function") throw new Rejected("work() needs a function");
     const { closed, report } = this.connection;
     closed.throwIfAborted();
