@@ -420,12 +420,14 @@ AgentExit AgentExecutor::close() {
   scheduler_.stop();
   while (!failure() && scheduler_.advance(kUnqueuedMax)) runtime_->inspect([](const Agent&) {});
   // The owner's wait for its writes has not covered these.
-  if (requests_.writes() > writes_before) {
-    flush();
-    const Clock::time_point deadline = Clock::now() + kLeaveWait;
-    while (requests_.writes() > 0 && link_.state() == Link::kAttached && Clock::now() < deadline)
-      poll(20);
-  }
+  const bool awaits_writes = requests_.writes() > writes_before;
+  if (awaits_writes) flush();
+  // A round may just have taken an offer, which must not be reported as lost.
+  const auto awaits_answer = [&] {
+    return (awaits_writes && requests_.writes() > 0) || (!hosted_ && reporter_.has_offers());
+  };
+  const Clock::time_point settled_by = Clock::now() + kLeaveWait;
+  while (awaits_answer() && link_.state() == Link::kAttached && Clock::now() < settled_by) poll(20);
   scheduler_.fail_held({Code::kUnavailable, "the agent left before it ran this"});
   link_.release_reads();
   // The end of the link follows the last commit, so only then is it known which writes are stored.

@@ -30,6 +30,7 @@ SwarmAgent::~SwarmAgent() {
 void SwarmAgent::Parts::close(AgentDesk::Deadline deadline) {
   for (const ClaimCommand& unstarted : desk->claims().take_prefetched()) desk->release(unstarted);
   desk->drain(deadline);
+  desk->await_offers(deadline);
   desk->warnings().flush();
   // Once this request is answered, all earlier writes and kept refusals are stored.
   if (!InCallback::here())
@@ -88,6 +89,12 @@ void AgentDesk::drain(Deadline deadline) {
   changed_.wait_until(lock, deadline, [this] {
     return (unanswered_writes() == 0 && releases_.empty()) || !can_await_answers();
   });
+}
+
+void AgentDesk::await_offers(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, std::min(deadline, deadline_after(std::chrono::seconds(1))),
+                      [this] { return unsettled_offers_.empty() || !can_await_answers(); });
 }
 
 bool AgentDesk::would_lose_work() const {

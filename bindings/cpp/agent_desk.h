@@ -126,6 +126,8 @@ class AgentDesk {
   // Waits for the answers to all writes and to those releases. From now on, only on_warning is
   // called, because the application may have reset its pointer to the agent.
   void drain(Deadline deadline);
+  // Waits briefly for the outcomes of offers, since a round may just have taken them.
+  void await_offers(Deadline deadline);
   // Warns of unreceived refusals and unsettled offers, and forgets them. Returns the offers.
   std::set<Key> report_unsettled();
   // Warns of all that is left. No callback starts afterwards.

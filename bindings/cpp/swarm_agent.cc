@@ -222,6 +222,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
     parts_->send_waiting_writes();
     parts_->desk->wait_handed_over(deadline_after(kGoodbyeTime));
   }
+  parts_->desk->await_offers(deadline);
   if (!parts_->runtime->post(LeaveCommand{}))
     return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
   // The goodbye itself takes no time that counts.

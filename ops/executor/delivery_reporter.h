@@ -45,6 +45,7 @@ class DeliveryReporter {
   void pace_watches(AgentRuntime& runtime);
   // The ids that it keeps for pending offers have reached their limit.
   [[nodiscard]] bool offers_full() const;
+  [[nodiscard]] bool has_offers() const { return !offer_ids_.empty(); }
   // Returns their keys.
   [[nodiscard]] std::set<Key> report_unsettled_offers() const;
 

@@ -34,6 +34,14 @@ class ExitCodes(program.Case):
         self.run_lines(0, calls, "--drain", "1m")
         self.run_lines(3, calls, "--drain", "1m", "--strict")
 
+    def test_an_offer_whose_outcome_is_on_its_way_is_not_lost(self) -> None:
+        for number in range(5):
+            ada = self.attached_agent("ada")
+            ada.ask(op="offer", key="jobs", value=number)
+            self.out("sync", "jobs")
+            ada.close_input()
+            self.assertEqual(ada.wait(), 0, ada.messages)
+
     def test_every_write_of_a_busy_agent_is_reported_as_kept(self) -> None:
         document = {f"f{number}": {"v": number} for number in range(3000)}
         self.run_lines(0, [{"op": "put", "key": "doc", "value": document}],
