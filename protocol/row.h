@@ -50,6 +50,7 @@ enum class AuxTable : char {
   kLastOffers = 'l',        // hash of a key and an agent -> its last report or offer; last_offers.h
   kSignatures = 'x',        // "prefixes" -> Welcome::signed_prefixes; write_client.cc
   kClockOffset = 'c',       // "offset" -> the agent's clock error; corrected_clock.h
+  kChangeBacklog = 'h',     // "k", key -> the version that a handler needs; change_backlog.cc
   kEphemeralWriters = 'w'   // hash of a key -> its last writer, and since when
 };
 // A row of a side table; see protocol/side_tables.h.

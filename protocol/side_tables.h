@@ -101,6 +101,8 @@ inline constexpr auto kSideTables = [] {
       // One row each.
       {kSignatures, kUnsynced, kOfAgent, 1},
       {kClockOffset, kUnsynced, kOfAgent, 1},
+      // The bound is for deleted keys. Replaces all rows with a clear and the replica's keys.
+      {kChangeBacklog, kUnsynced, kOfAgent, 100'000},
       // Evicts the least recently used.
       {kCachedValues, kUnsynced, kOfAgent | kErasedByClear | kHoldsValues, 0, 32 * kMiB},
   });

@@ -10,9 +10,9 @@
 namespace waggle::agent_core {
 namespace {
 
-constexpr AuxTable kBacklogTable{'h'};
+constexpr AuxTable kBacklogTable = AuxTable::kChangeBacklog;
 constexpr std::size_t kBacklogPage = 1'024;
-constexpr std::size_t kBacklogDeletionsMax = 100'000;
+constexpr std::size_t kBacklogDeletionsMax = side_table(kBacklogTable).entries;
 
 }  // namespace
 
@@ -28,7 +28,6 @@ ChangeBacklog::ChangeBacklog(Step& step, const Follower& follower)
 void ChangeBacklog::add(const Key& key, Revision version) {
   versions_[key] = version;
   step_.tables().put(kBacklogTable, 'k' + key.value(), std::to_string(version.value()));
-  step_.tables().hasten();
 }
 
 void ChangeBacklog::restart_with_clear(Revision at) {
@@ -57,7 +56,6 @@ bool ChangeBacklog::on_command(const Command& command) {
     if (found == versions_.end() || found->second != version || undone) continue;
     versions_.erase(found);
     step_.tables().erase(kBacklogTable, 'k' + key.value());
-    step_.tables().hasten();
   }
   // It bypasses the filters, which would take it for a read and delay it.
   if (call->request) step_.actions().deliver.emplace_back(oldest(call->request));

@@ -83,6 +83,8 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
       return {"prefixes", "\x01\x01k"};
     case AuxTable::kClockOffset:
       return {"offset", "\x00\x00"s + word};
+    case AuxTable::kChangeBacklog:
+      return {"kplan", "1"};
     case AuxTable::kCachedValues:
       return {hash + "secret", "value"};
   }
