@@ -60,6 +60,21 @@ SessionOptions read_session_options(wire::Hello::Options::Reader from) {
           .run = Incarnation(from.getRun())};
 }
 
+void write_resend(auto to, const std::vector<ResendRange>& ranges) {
+  write_list(
+      ranges, [&](unsigned size) { return to.initResend(size); },
+      [](wire::ResendRange::Builder one, const ResendRange& range) {
+        one.setAfter(range.after.value());
+        one.setThrough(range.through.value());
+      });
+}
+
+std::vector<ResendRange> read_resend(capnp::List<wire::ResendRange>::Reader list) {
+  return read_list(list, kResendRangesMax, "ranges to resend", [](wire::ResendRange::Reader one) {
+    return ResendRange{read_revision(one.getAfter()), read_revision(one.getThrough())};
+  });
+}
+
 }  // namespace
 
 void write(wire::Hello::Builder to, const Hello& from) {
@@ -112,6 +127,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   write_list(from.tree_merges, [&](unsigned size) { return to.initTreeMerges(size); }, write);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
   if (!from.channel.empty()) to.setChannel(text_of(from.channel));
+  write_resend(to, from.resend);
 }
 
 Welcome read(wire::Welcome::Reader from) {
@@ -134,7 +150,8 @@ Welcome read(wire::Welcome::Reader from) {
           .tree_merges = read_tree_merges(from.getTreeMerges()),
           .public_through = read_revision(from.getPublicThrough()),
           .other_view_through = read_revision(from.getOtherViewThrough()),
-          .signed_prefixes = read_prefixes(from.getSignedPrefixes())};
+          .signed_prefixes = read_prefixes(from.getSignedPrefixes()),
+          .resend = read_resend(from.getResend())};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {
@@ -233,6 +250,7 @@ void write(wire::HeartbeatAck::Builder to, const HeartbeatAck& from) {
   to.setBroadcast(from.broadcast.value());
   to.setWallMillis(from.wall_millis);
   write_hash(to.getDigest(), from.digest);
+  write_resend(to, from.resend);
   if (from.waiting.empty()) return;
   auto waiting = to.initWaiting(static_cast<unsigned>(from.waiting.size()));
   for (unsigned i = 0; i < waiting.size(); ++i) waiting.set(i, from.waiting[i].value());
@@ -246,7 +264,8 @@ HeartbeatAck read(wire::HeartbeatAck::Reader from) {
           .wall_millis = read_wall(from.getWallMillis()),
           .digest = read_hash(from.getDigest()),
           .waiting = read_list(from.getWaiting(), limits::kFrameBytes / sizeof(RequestId),
-                               "waiting requests", [](std::uint64_t id) { return RequestId(id); })};
+                               "waiting requests", [](std::uint64_t id) { return RequestId(id); }),
+          .resend = read_resend(from.getResend())};
 }
 
 void write(wire::Heartbeat::Builder to, const Heartbeat& from) {

@@ -173,6 +173,8 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   to.setAfterOffer(entry.base.after_offer.bits);
   to.setBaseGiven(entry.base.given.has_value());
   to.setBase(entry.base.given.value_or(Revision()).value());
+  to.setExpires(entry.expires_millis.has_value());
+  to.setExpiresMillis(entry.expires_millis.value_or(0));
   if (const auto& targets = entry.base.targets; !targets.empty())
     to.setTargets(kj::arrayPtr(targets.data(), targets.size()));
 }
@@ -193,6 +195,7 @@ Entry read_entry(wire::Entry::Reader from) {
               .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()),
                        from.getOnline(), from.getOfDocument(), Hlc{from.getAfterOffer()}}};
   if (from.getBaseGiven()) entry.base.given = read_revision(from.getBase());
+  if (from.getExpires()) entry.expires_millis = from.getExpiresMillis();
   check_count(from.getTargets(), limits::kValueBytes, "targets");
   for (const std::uint64_t hash : from.getTargets()) entry.base.targets.push_back(hash);
   if (from.getExpect().isConditions()) {
@@ -515,6 +518,7 @@ void write(wire::Mutation::Builder to, const Mutation& mutation) {
       mutation.context.own_through, [&](unsigned size) { return to.initOwnThrough(size); }, write);
   write_list(mutation.entries, [&](unsigned size) { return to.initEntries(size); }, write_entry);
   if (mutation.fence) to.initOrigin().setFenceToken(mutation.fence.value());
+  if (mutation.resends) write_cursor(to.initResends(), *mutation.resends);
 }
 
 Mutation read(wire::Mutation::Reader from) {
@@ -529,6 +533,7 @@ Mutation read(wire::Mutation::Reader from) {
   mutation.context.own_through = read_own(from.getOwnThrough(), "own_through");
   mutation.hlc = {from.getHlc()};
   mutation.kind = read_enum<MutationKind>(from.getKind());
+  if (from.hasResends()) mutation.resends = read_cursor(from.getResends());
   mutation.entries =
       read_list(from.getEntries(), limits::kGroupEntries, "group entries", read_entry);
   require(check_mutation(mutation));

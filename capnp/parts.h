@@ -131,7 +131,7 @@ constexpr EnumRange range_of(Level) {
   return {0, 3, "level"};
 }
 constexpr EnumRange range_of(Reason) {
-  return {0, 29, "reason"};
+  return {0, 31, "reason"};
 }
 constexpr EnumRange range_of(ConflictKind) {
   return {0, 8, "conflict kind"};

@@ -101,6 +101,11 @@ struct EpochEnd {
   first @2 :UInt64;
 }
 
+struct ResendRange {
+  after @0 :UInt64;
+  through @1 :UInt64;
+}
+
 struct Pair {
   name @0 :Text;
   text @1 :Text;
@@ -228,6 +233,8 @@ struct Entry {
   baseGiven @25 :Bool;
   base @26 :UInt64;
   targets @27 :List(UInt64);
+  expires @28 :Bool;
+  expiresMillis @29 :Int64;
 }
 
 struct Mutation {
@@ -242,6 +249,7 @@ struct Mutation {
   origin @8 :Origin;  # its fence token: of the claim that the keys are written under; else reserved
   heard @9 :UInt64;  # of the context
   kind @10 :UInt8;  # MutationKind
+  resends @11 :Cursor;
 }
 
 struct Outcome {
@@ -317,6 +325,7 @@ struct Welcome {
   publicThrough @17 :UInt64;
   otherViewThrough @18 :UInt64;
   signedPrefixes @19 :List(Text);
+  resend @20 :List(ResendRange);
 }
 
 struct Refused {
@@ -381,6 +390,7 @@ struct HeartbeatAck {
     low @6 :UInt64;
   }
   waiting @7 :List(UInt64);  # requests that are in line for a task
+  resend @8 :List(ResendRange);
 }
 
 struct Heartbeat {

@@ -47,7 +47,6 @@ struct CoordinatorState {
 inline void begin_epoch(StoreRow& store, std::vector<SwarmRow>& swarms, Epoch epoch) {
   // Every commit stores the lineage, so old epochs without commits are forgotten.
   constexpr std::ptrdiff_t kEpochsAlwaysKept = 64;
-  constexpr std::size_t kEpochsMax = 256;
   for (SwarmRow& swarm : swarms) {
     Lineage& ended = swarm.lineage;
     ended.push_back({epoch_of(store, swarm), swarm.head, revision_base_of(store, swarm)});

@@ -124,6 +124,11 @@ constexpr std::array kKeyspaces = {
              .command = "waggle agent describe",
              .checks_access = true,
              .work = {.starts = true}},
+    Keyspace{.prefix = kResendLostKey,
+             .contents = "decisions about a restore",
+             .command = "waggle agent resend",
+             .checks_access = true,
+             .work = {.finishes = always_finishes}},
 };
 
 // Forgetting an uncounted tombstone does not raise the floor, so no replica may hold its key.

@@ -16,6 +16,10 @@ namespace waggle {
 
 struct ObjectLayout;
 
+// An operator writes this key to have the agents send again what the last restore has lost. It is
+// never stored.
+inline constexpr std::string_view kResendLostKey = "~restore/resend";
+
 // How a full swarm classifies writes to a keyspace. It stops taking new work, and keeps finishing
 // what it has.
 struct WorkRole {

@@ -62,7 +62,16 @@ struct EpochEnd {
   Revision first = {};  // where a restore made it begin; 0 in the earliest stores
   friend bool operator==(const EpochEnd&, const EpochEnd&) = default;
 };
-using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epoch
+using Lineage = std::vector<EpochEnd>;          // oldest first, without the present epoch
+inline constexpr std::size_t kEpochsMax = 256;  // in a lineage, which then forgets its oldest
+
+// An operator's decision that agents send again the lost writes that had these revisions.
+struct ResendRange {
+  Revision after;
+  Revision through;
+  friend bool operator==(const ResendRange&, const ResendRange&) = default;
+};
+inline constexpr std::size_t kResendRangesMax = 8;  // of the latest restores
 
 struct NamedCount {
   std::string name;

@@ -1,8 +1,10 @@
 #include "protocol/mutation.h"
 
+#include <algorithm>
 #include <tuple>
 
 #include "protocol/detached.h"
+#include "protocol/time_to_live.h"
 
 namespace waggle {
 bool operator==(const Outcome& a, const Outcome& b) {
@@ -43,6 +45,20 @@ bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& ne
   };
   return next.revision.value() == first.revision.value() + length && next.level == first.level &&
          is_plain_commit(first) && is_plain_commit(next);
+}
+
+std::optional<std::int64_t> expiry_of(const Mutation& mutation, const Entry& entry) {
+  return entry.expires_millis.transform([&](std::int64_t millis) {
+    return static_cast<std::int64_t>(mutation.hlc.millis()) +
+           std::clamp(millis, -kMaxTtlMillis, kMaxTtlMillis);
+  });
+}
+
+void restamp(Mutation& mutation, Hlc hlc) {
+  for (Entry& entry : mutation.entries)
+    if (const std::optional<std::int64_t> expiry = expiry_of(mutation, entry))
+      entry.expires_millis = *expiry - static_cast<std::int64_t>(hlc.millis());
+  mutation.hlc = hlc;
 }
 
 bool has_dependencies(const std::vector<Entry>& entries) {

@@ -87,6 +87,8 @@ struct Entry {
   Revision seen = {};
   std::vector<Dependency> dependencies = {};
   BaseDetails base = {};
+  // The mutation is refused from this long after its timestamp on; see expiry_of().
+  std::optional<std::int64_t> expires_millis = {};
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
@@ -117,8 +119,18 @@ struct Mutation {
   std::vector<Entry> entries;
   FenceToken fence = {};  // of the claim that its keys are written under
   MutationKind kind = MutationKind::kPlain;
+  // Set if it repeats refused work. For a write that a restore has lost, this is its first commit,
+  // without the epoch if the store went back within that epoch. Otherwise it is zero.
+  std::optional<Cursor> resends = {};
+
+  [[nodiscard]] bool was_lost() const { return resends && resends->revision; }
   friend bool operator==(const Mutation&, const Mutation&) = default;
 };
+
+// The wall-clock time from which the entry is refused, if it has one.
+[[nodiscard]] std::optional<std::int64_t> expiry_of(const Mutation& mutation, const Entry& entry);
+// Changes the timestamp, but not the time at which the mutation expires.
+void restamp(Mutation& mutation, Hlc hlc);
 
 [[nodiscard]] bool has_dependencies(const std::vector<Entry>& entries);
 

@@ -13,12 +13,13 @@
 namespace waggle {
 namespace {
 
-// The numbers and bits below are on the wire.
+// The numbers and bits below are on the wire, and agents store them.
 constexpr std::uint8_t kNewCursor = 1;
 constexpr std::uint8_t kNewIncarnations = 2;
 constexpr std::uint8_t kNewFence = 4;
 constexpr int kKindShift = 3;  // two bits for the MutationKind
 constexpr std::uint8_t kKindMask = 3 << kKindShift;
+constexpr std::uint8_t kResends = 32;
 
 enum PackedOp : std::uint8_t { kPackedPut, kPackedDelete, kPackedClear, kPackedOther };
 constexpr std::uint8_t kPackedOpMask = 3;
@@ -33,6 +34,7 @@ constexpr std::uint8_t kBaseGiven = 2;
 constexpr std::uint8_t kBaseOfDocument = 4;
 constexpr std::uint8_t kBaseAfterOffer = 8;
 constexpr std::uint8_t kBaseTargets = 16;
+constexpr std::uint8_t kBaseExpires = 32;
 
 // A larger buffer is freed instead of being reused.
 constexpr std::size_t kReusedValueBytes = 4096;
@@ -51,8 +53,9 @@ PackedOp packed_form(const Op& op) {
 
 void pack_entry(ByteWriter& out, const Entry& entry) {
   // Stops compiling when Entry gains a field.
-  const auto& [key, expect, op, metadata, signature, saw_absent, seen, dependencies, base] = entry;
-  const bool has_base = base != BaseDetails{};
+  const auto& [key, expect, op, metadata, signature, saw_absent, seen, dependencies, base,
+               expires] = entry;
+  const bool has_base = base != BaseDetails{} || expires;
   const bool conditional = expect.index() != 0 || !dependencies.empty();
   const PackedOp form = packed_form(op);
   out.number(form | bit_if(conditional, kHasConditions) | bit_if(!metadata.empty(), kHasMetadata) |
@@ -79,7 +82,9 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
   out.number(bit_if(base.online, kBaseOnline) | bit_if(base.given.has_value(), kBaseGiven) |
              bit_if(!base.targets.empty(), kBaseTargets) |
              bit_if(base.of_document, kBaseOfDocument) |
-             bit_if(base.after_offer != Hlc{}, kBaseAfterOffer));
+             bit_if(base.after_offer != Hlc{}, kBaseAfterOffer) |
+             bit_if(expires.has_value(), kBaseExpires));
+  if (expires) out.signed_number(*expires);
   if (base.after_offer != Hlc{}) out.fixed64(base.after_offer.bits);
   if (base.given) out.number(base.given->value());
   if (!base.targets.empty()) out.number(base.targets.size());
@@ -87,7 +92,7 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
-  const auto& [incarnation, seq, context, hlc, entries, fence, kind] = mutation;
+  const auto& [incarnation, seq, context, hlc, entries, fence, kind, resends] = mutation;
   const auto& [epoch, seen, own_through, heard] = context;
   const Context& before = last.context;
   const bool cursor = epoch != before.epoch || seen != before.seen || heard != before.heard;
@@ -96,7 +101,12 @@ void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& la
   out.number(seq.value() - last.seq.value());
   out.signed_number(static_cast<std::int64_t>(hlc.bits - last.hlc.bits));
   out.u8(bit_if(cursor, kNewCursor) | bit_if(incarnations, kNewIncarnations) |
-         bit_if(fence != last.fence, kNewFence) | std::to_underlying(kind) << kKindShift);
+         bit_if(fence != last.fence, kNewFence) | std::to_underlying(kind) << kKindShift |
+         bit_if(resends.has_value(), kResends));
+  if (resends) {
+    out.fixed64(resends->epoch.value());
+    out.number(resends->revision.value());
+  }
   if (cursor) {
     out.fixed64(epoch.value());
     out.number(seen.value());
@@ -157,8 +167,12 @@ void MutationReader::read_header() {
   if (increase == 0) in_.fail("expected rising sequence numbers");
   last_.seq = Seq(last_.seq.value() + increase);
   last_.hlc.bits += static_cast<std::uint64_t>(in_.signed_number());
-  const std::uint64_t flags = in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask);
-  last_.kind = static_cast<MutationKind>(flags >> kKindShift);
+  const std::uint64_t flags =
+      in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask | kResends);
+  last_.kind = static_cast<MutationKind>((flags & kKindMask) >> kKindShift);
+  last_.resends.reset();
+  if ((flags & kResends) != 0)
+    last_.resends = {Epoch(in_.fixed64()), Revision(in_.number(limits::kNumberMax))};
   Context& context = last_.context;
   if ((flags & kNewCursor) != 0) {
     context.epoch = Epoch(in_.fixed64());
@@ -182,6 +196,7 @@ void MutationReader::read(Mutation& mutation) {
   mutation.hlc = last_.hlc;
   mutation.fence = last_.fence;
   mutation.kind = last_.kind;
+  mutation.resends = last_.resends;
   mutation.entries.resize(in_.number(limits::kGroupEntries));
   for (Entry& entry : mutation.entries) read(entry);
 }
@@ -208,11 +223,13 @@ void MutationReader::read(Entry& entry) {
   entry.saw_absent = (flags & kSawAbsent) != 0;
   entry.seen = Revision((flags & kHasSeen) != 0 ? in_.number(limits::kNumberMax) : 0);
   entry.base = {};
+  entry.expires_millis.reset();
   if ((flags & kHasBase) == 0) return;
   entry.base.counted_at = Revision(in_.number(limits::kNumberMax));
   entry.base.own_put = Seq(in_.number(limits::kNumberMax));
-  const std::uint64_t base_flags =
-      in_.number(kBaseOnline | kBaseGiven | kBaseOfDocument | kBaseAfterOffer | kBaseTargets);
+  const std::uint64_t base_flags = in_.number(kBaseOnline | kBaseGiven | kBaseOfDocument |
+                                              kBaseAfterOffer | kBaseTargets | kBaseExpires);
+  if ((base_flags & kBaseExpires) != 0) entry.expires_millis = in_.signed_number();
   entry.base.online = (base_flags & kBaseOnline) != 0;
   entry.base.of_document = (base_flags & kBaseOfDocument) != 0;
   if ((base_flags & kBaseAfterOffer) != 0) entry.base.after_offer = {in_.fixed64()};

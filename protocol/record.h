@@ -137,6 +137,12 @@ inline constexpr const char* kExpiredAfter = "expired_after_ms";
          record->writer.agent.value() == kCoordinatorName;
 }
 
+// The metadata entry of a tombstone that a purge has left.
+inline constexpr const char* kPurged = "purged";
+[[nodiscard]] inline bool was_purged(const Record* record) {
+  return record != nullptr && !record->live() && record->metadata.contains(kPurged);
+}
+
 // True if a round has made an offer of this agent the record's value.
 [[nodiscard]] inline bool is_won_by(const Record& record, const AgentId& agent) {
   const auto winner = record.metadata.find(kOfferedBy);

@@ -33,6 +33,9 @@ enum class AuxTable : char {
   kDeliveries = 'd',        // a message's key -> its delivery count and last receive
   kReports = 'r',           // key -> the base, hash and time of its report
   kRefusedWork = 'f',       // number -> a refused write, 0 -> the last; refused_work.cc
+  kAcknowledged = 'a',      // number -> a StoredWrite, 0 -> the last one forgotten
+  kResendable = 'F',        // number of a refusal -> its StoredWrite
+  kRestores = 'R',          // "latest" -> the last restore and the decisions; restores.cc
   kReceivedVersions = 'k',  // key -> its version; earlier_versions.cc
   kUploads = 'u',           // key, agent, token -> reservation and stub; then "c" -> check
   kCachedValues = 'v',      // hash(16), key -> a detached value

@@ -88,6 +88,8 @@ inline constexpr auto kSideTables = [] {
       {kMigratedRecords, kDeferred, kErasedByClear},
       {kLaterPurges, kSynced, kErasedByClear},
       {kLaterPrivacy, kSynced, kErasedByClear},
+      // One row.
+      {kRestores, kSynced, 0, 1},
       // One for each added schedule.
       {kSchedules, kDeferred, kErasedByClear},
       // The bound is for absent keys. Merges the older half of them into one row.
@@ -96,6 +98,10 @@ inline constexpr auto kSideTables = [] {
       {kReports, kUnsynced, kOfAgent, 2 * limits::kOffersPerAgent, 2 * limits::kOfferBytes},
       // Evicts the oldest, with a warning.
       {kRefusedWork, kSynced, kOfAgent, 10'000, 64 * kMiB},
+      // One for each of those. The bound is for the lost writes, and evicts the oldest likewise.
+      {kResendable, kSynced, kOfAgent | kHoldsValues, 0, 128 * kMiB},
+      // Evicts the oldest, and notes that it did. A row replaces that of the outbox in one batch.
+      {kAcknowledged, kUnsynced, kOfAgent | kHoldsValues, 0, 64 * kMiB},
       // Merges the older half into one row.
       {kReceivedVersions, kUnsynced, kOfAgent, 0, 4 * kMiB},
       // One row each.

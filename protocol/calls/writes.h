@@ -49,7 +49,8 @@ struct UpdateCommand {
   RecordPtr fetched{};
   std::optional<Cursor> fetched_at{};
 };
-// The write is in the outbox (durable with a data directory) and in the view.
+// The write is in the outbox (durable with a data directory) and in the view. For refused work that
+// is sent again, `request` is 0, and the view shows it only once the replica has it.
 struct WriteQueued {
   static constexpr DeliveryKind kKind{2};
   RequestId request;
@@ -70,23 +71,26 @@ struct WriteSettled {
   bool takes_in_unseen = false;  // it was made of a value that the application has not received
   OwnThrough queued_as{};        // see Intent
 };
-// A refused write that no caller has received. `settled` hands back what it wrote.
+// A refused write that no caller has received, or one that a restore has lost. `settled` hands back
+// what it wrote.
 struct KeptRefusal {
   std::uint64_t number = 0;
   WriteSettled settled{};
   std::vector<std::pair<Key, std::string>> operations{};  // the verb for each key
+  std::string obstacle{};  // why it cannot be sent again, if that is known
 };
-// Lists the kept refusals, unless it names one.
+// Lists the kept refusals, unless it asks for something else.
 struct RefusedCommand {
   static constexpr CommandKind kKind{18};
   RequestId request;
   std::uint64_t dismiss = 0;
   OwnThrough keep{};  // a recent refusal that has not reached its caller after all
+  std::optional<std::uint64_t> resend{};  // that one, or with 0 all that can be sent
 };
 struct RefusedListed {
   static constexpr DeliveryKind kKind{29};
   RequestId request;
-  std::vector<KeptRefusal> writes{};  // all, or the one that was named
+  std::vector<KeptRefusal> writes{};  // all, or those that the command has affected
 };
 // The coordinator waits for the bytes of these queued values before it takes the write. Repeated
 // until it has them; see runtime/agent_values.h.

@@ -74,6 +74,7 @@ struct Welcome {
   // The last revision at which earlier rules gave this reader another view; 0: none.
   Revision other_view_through = {};
   std::vector<std::string> signed_prefixes{};  // of the policies that require signed writes
+  std::vector<ResendRange> resend{};
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {
@@ -145,6 +146,7 @@ struct HeartbeatAck {
   Hash128 digest = {};           // where not everybody may know it: for who reads everything
   // The session's requests that are in line for a task. The agent repeats any other.
   std::vector<RequestId> waiting{};
+  std::vector<ResendRange> resend{};
 };
 // Broadcast.
 struct Heartbeat {

@@ -30,7 +30,9 @@ inline constexpr int kFields<SessionOptions> = 8;
 template <>
 inline constexpr int kFields<Resumption> = 3;
 template <>
-inline constexpr int kFields<Welcome> = 20;
+inline constexpr int kFields<Welcome> = 21;
+template <>
+inline constexpr int kFields<ResendRange> = 2;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -46,7 +48,7 @@ inline constexpr int kFields<Withdraw> = 2;
 template <>
 inline constexpr int kFields<AgentHeartbeat> = 8;
 template <>
-inline constexpr int kFields<HeartbeatAck> = 7;
+inline constexpr int kFields<HeartbeatAck> = 8;
 template <>
 inline constexpr int kFields<Heartbeat> = 7;
 template <>
@@ -188,7 +190,7 @@ inline constexpr int kFields<ExpectMine> = 1;
 template <>
 inline constexpr int kFields<Dependency> = 2;
 template <>
-inline constexpr int kFields<Entry> = 9;
+inline constexpr int kFields<Entry> = 10;
 template <>
 inline constexpr int kFields<BaseDetails> = 7;
 template <>
@@ -196,7 +198,7 @@ inline constexpr int kFields<OwnThrough> = 2;
 template <>
 inline constexpr int kFields<Context> = 4;
 template <>
-inline constexpr int kFields<Mutation> = 7;
+inline constexpr int kFields<Mutation> = 8;
 template <>
 inline constexpr int kFields<Outcome> = 15;
 template <>
@@ -440,6 +442,8 @@ class Filler {
 
  private:
   void fill(std::optional<Revision>& value) { fill(value.emplace()); }
+  void fill(std::optional<Cursor>& value) { fill(value.emplace()); }
+  void fill(std::optional<std::int64_t>& value) { fill(value.emplace()); }
   template <typename Tag>
   void fill(StrongInt<Tag>& value) {
     value = StrongInt<Tag>(next_++);
