@@ -309,6 +309,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
     if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
     welcome.private_keys = welcome.view != swarm->filter.public_rights()->view();
     welcome.other_view_through = swarm->views.other_view_through(session);
+    welcome.resend = swarm->restores.decisions();
   }
   step_.send(session.peer, make_message(std::move(welcome)));
 
@@ -440,6 +441,7 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
       session.rights->everything(Act::kRead))
     ack.digest = swarm->ledger.state().digest();
   ack.waiting = swarm->tasks.on_heartbeat(session);
+  ack.resend = swarm->restores.decisions();
   step_.send(session.peer, make_message(std::move(ack)));
 }
 

@@ -17,7 +17,8 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       realtime(step, ledger, access, claims.table()),
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
-      tasks(step, ledger, rules, claims),
+      restores(step, ledger, access),
+      tasks(step, ledger, rules, claims, restores),
       schedules(step, ledger, access, tasks),
       proposal_rules(step, ledger, members, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
@@ -38,11 +39,11 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
       activity(step, ledger, claims.table(), tasks) {
-  services = {&members,    &claims,   &proposals,     &waits,        &tasks,           &retention,
-              &ephemeral,  &presence, &subscriptions, &conflicts,    &expiry,          &publisher,
-              &journal,    &realtime, &trees,         &ancestors,    &lost_agents,     &mail,
-              &claimants,  &values,   &activity,      &spent_offers, &early_decisions, &schedules,
-              &last_offers};
+  services = {&members,     &claims,   &proposals,     &waits,        &tasks,           &retention,
+              &ephemeral,   &presence, &subscriptions, &conflicts,    &expiry,          &publisher,
+              &journal,     &realtime, &trees,         &ancestors,    &lost_agents,     &mail,
+              &claimants,   &values,   &activity,      &spent_offers, &early_decisions, &schedules,
+              &last_offers, &restores};
   claims.set_delegate(tasks);
   claims.set_release_observer([this](const Claim& claim) { activity.on_released(claim); });
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
@@ -52,6 +53,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
   writes.add_handler(tasks);
   writes.add_handler(presence);
   writes.add_handler(mail);
+  writes.add_handler(restores);
 }
 
 void Swarm::restore() {

@@ -25,6 +25,7 @@
 #include "coordinator/services/key_expiry.h"
 #include "coordinator/services/lost_agents.h"
 #include "coordinator/services/publisher.h"
+#include "coordinator/services/restores.h"
 #include "coordinator/services/retention.h"
 #include "coordinator/services/subscription_service.h"
 #include "coordinator/services/tree_service.h"
@@ -69,6 +70,7 @@ struct Swarm {
   RealtimeService realtime;
   CommitGate gate;
   WriteRules rules;
+  Restores restores;
   TaskService tasks;
   ScheduleService schedules;
   ProposalRules proposal_rules;

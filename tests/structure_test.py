@@ -65,7 +65,8 @@ COORDINATOR_ORDER = """
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher claims/finished_requests claims/claim_service claims/claim_commits
-    claims/claim_taking claims/claim_holders tasks/task_service tasks/task_writes
+    claims/claim_taking claims/claim_holders services/restores tasks/task_service
+    tasks/task_writes tasks/task_marks tasks/task_expiry
     tasks/task_assignment tasks/task_cancellation tasks/task_groups proposals/proposal_service
     mail/mailboxes mail/mail_service services/wait_service
     services/conflict_inbox services/conflict_service values/value_service

@@ -66,13 +66,14 @@ Outcome MailService::apply(const Session& session, const Mutation& mutation, con
     return std::holds_alternative<DeleteOp>(entry.op) ? forget(session, entry, author)
                                                       : describe(session, entry, author);
   mailboxes_.expire();
-  return std::holds_alternative<SetRemoveOp>(entry.op) ? acknowledge(session, entry, author)
-                                                       : send(session, entry, author);
+  return std::holds_alternative<SetRemoveOp>(entry.op) ? acknowledge(session, mutation, author)
+                                                       : send(session, mutation, author);
 }
 
 // ---- sending -----------------------------------------------------------------------------------
 
-Outcome MailService::send(const Session& session, const Entry& entry, const Author& author) {
+Outcome MailService::send(const Session& session, const Mutation& mutation, const Author& author) {
+  const Entry& entry = mutation.entries.front();
   Result<Envelope> envelope = read_envelope(entry);
   if (!envelope)
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid, envelope.error().text);
@@ -89,10 +90,12 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, std::move(text));
   }
   if (envelope->ttl_millis > 0)
-    message.expires_wall_millis = step_.wall_millis() + envelope->ttl_millis;
+    message.expires_wall_millis =
+        std::min(static_cast<std::int64_t>(mutation.hlc.millis()), step_.wall_millis()) +
+        envelope->ttl_millis;
   message.broadcast = envelope->to.value() == kAllMembers;
   message.fingerprint = message_fingerprint(message, body_of(entry));
-  if (message.broadcast) return broadcast(session, entry, envelope->capability, message, author);
+  if (message.broadcast) return broadcast(session, mutation, envelope->capability, message, author);
 
   AgentId to = std::move(envelope->to);
   if (to.value() == kOriginalSender) {
@@ -106,7 +109,7 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
                                          "knows its sender; name the recipient",
                                          message.from.value(), message.reply_to));
   }
-  if (std::optional<Outcome> outcome = check_delivery(session, entry, to, message))
+  if (std::optional<Outcome> outcome = check_delivery(session, mutation, to, message))
     return *std::move(outcome);
   if (std::optional<Outcome> full = mailboxes_.check_room(entry, 1)) return *std::move(full);
   members_.note_active(message.from);
@@ -121,9 +124,10 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   return outcome;
 }
 
-Outcome MailService::broadcast(const Session& session, const Entry& entry,
+Outcome MailService::broadcast(const Session& session, const Mutation& mutation,
                                const std::string& capability, const StoredMessage& message,
                                const Author& author) {
+  const Entry& entry = mutation.entries.front();
   std::vector<AgentId> audience = members_.audience(capability);
   std::erase(audience, message.from);
   if (audience.empty() && !capability.empty())
@@ -147,7 +151,7 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   Outcome last_refusal;
   for (AgentId& agent : audience) {
     std::optional<Outcome> outcome =
-        check_delivery(session, entry, agent, message, recipients.size());
+        check_delivery(session, mutation, agent, message, recipients.size());
     if (!outcome) {
       recipients.push_back(std::move(agent));
     } else if (outcome->code == Code::kCommitted) {
@@ -200,9 +204,10 @@ Outcome MailService::unknown_recipient(const Entry& entry, const AgentId& agent)
                                      agent.value(), ledger_.id().value()));
 }
 
-std::optional<Outcome> MailService::check_delivery(const Session& session, const Entry& entry,
+std::optional<Outcome> MailService::check_delivery(const Session& session, const Mutation& mutation,
                                                    const AgentId& to, const StoredMessage& message,
                                                    std::size_t earlier_copies) {
+  const Entry& entry = mutation.entries.front();
   const Key key = message_key(to, message.id);
   if (Violation text = access_.check(session, Act::kWrite, key.value()))
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
@@ -210,11 +215,16 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
     return unknown_recipient(entry, to);
   if (const RecordPtr earlier = ledger_.find(key)) {
     const StoredMessage stored = stored_message(key, *earlier);
-    if (stored.fingerprint == message.fingerprint) {
+    if (stored.fingerprint == message.fingerprint || (stored.marked && mutation.was_lost())) {
       Outcome outcome = ledger_.unchanged();
       report_delivery(outcome, 1, "this message was sent before");
       return outcome;
     }
+    if (stored.marked)
+      return ledger_.refusal(entry.key, Code::kConflict, Reason::kInvalid,
+                             fmt::format("'{}' has acknowledged a message with the id '{}' before "
+                                         "a restore; if this is another one, choose a different id",
+                                         to.value(), message.id));
     // A late reply, acknowledgement or retry must not be taken for one of the new message. Only the
     // sender of a message that was discarded may use its id again.
     if (!stored.fingerprint.empty() || (!stored.from.empty() && stored.from != message.from))
@@ -224,6 +234,10 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                       "different id",
                       to.value(), message.id));
   }
+  if (message.expires_wall_millis != 0 && message.expires_wall_millis <= step_.wall_millis())
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kExpired,
+                           fmt::format("the message expired {} ms before it could be delivered",
+                                       step_.wall_millis() - message.expires_wall_millis));
   if (!members_.has_left(to) || !mailboxes_.has_room(to, body_of(entry).size()))
     return mailboxes_.check_mailbox(entry, to, members_.is_present(to), earlier_copies);
   const AgentId owner = owner_of_instance(to);
@@ -249,9 +263,10 @@ void MailService::forward(const AgentId& instance) {
     StoredMessage message = stored_message(key, *record);
     const Key target = message_key(owner, message.id);
     const RecordPtr earlier = ledger_.find(target);
+    const StoredMessage there = earlier ? stored_message(target, *earlier) : StoredMessage();
     // The agent needs neither a second copy of a broadcast nor one that it sent itself.
     const bool redundant =
-        (earlier && stored_message(target, *earlier).fingerprint == message.fingerprint) ||
+        (earlier && (there.fingerprint == message.fingerprint || there.marked)) ||
         (message.broadcast && message.from == owner);
     if (!redundant && !mailboxes_.has_room(owner, size_of(*record->value))) return;
     std::vector<Change> changes = {mailboxes_.remove(key, *record, true)};
@@ -293,7 +308,9 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   return agent;
 }
 
-Outcome MailService::acknowledge(const Session& session, const Entry& entry, const Author& author) {
+Outcome MailService::acknowledge(const Session& session, const Mutation& mutation,
+                                 const Author& author) {
+  const Entry& entry = mutation.entries.front();
   const MailAddress address = address_of(entry.key);
   const AgentId agent = named_agent(session, address.agent);
   const std::vector<std::string>& ids = std::get<SetRemoveOp>(entry.op).elements;
@@ -313,6 +330,7 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
   // A tombstone makes a repeated acknowledgement succeed.
   std::set<Key> keys;
   std::vector<std::string_view> unknown;
+  std::vector<Change> changes;
   for (const std::string& id : ids) {
     const Key key = message_key(agent, id);
     const RecordPtr record = ledger_.find(key);
@@ -320,16 +338,19 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
       keys.insert(key);
     } else if (const std::optional<Key> copy = forwarded_copy(agent, id)) {
       keys.insert(*copy);
+    } else if (!record && mutation.was_lost()) {
+      // The message was lost too, and its sender may send it again.
+      changes.push_back(
+          {key, ledger_.system_record(std::nullopt,
+                                      to_metadata({.id = {}, .from = {}, .marked = true}))});
     } else if (!record) {
       unknown.push_back(id);
     }
   }
-  std::vector<Change> changes;
-  changes.reserve(keys.size());
   for (const Key& key : keys) changes.push_back(mailboxes_.remove(key, *ledger_.find(key), true));
-  step_.count("messages_acknowledged", changes.size());
+  step_.count("messages_acknowledged", keys.size());
   if (unknown.empty()) {
-    if (keys.empty()) return ledger_.unchanged();
+    if (changes.empty()) return ledger_.unchanged();
     ledger_.commit(std::move(changes), author);
     return ledger_.committed();
   }

@@ -37,11 +37,12 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   void check_invariants() const override { mailboxes_.check_invariants(); }
 
  private:
-  [[nodiscard]] Outcome send(const Session& session, const Entry& entry, const Author& author);
-  [[nodiscard]] Outcome broadcast(const Session& session, const Entry& entry,
+  [[nodiscard]] Outcome send(const Session& session, const Mutation& mutation,
+                             const Author& author);
+  [[nodiscard]] Outcome broadcast(const Session& session, const Mutation& mutation,
                                   const std::string& capability, const StoredMessage& message,
                                   const Author& author);
-  [[nodiscard]] Outcome acknowledge(const Session& session, const Entry& entry,
+  [[nodiscard]] Outcome acknowledge(const Session& session, const Mutation& mutation,
                                     const Author& author);
   [[nodiscard]] Outcome describe(const Session& session, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome forget(const Session& session, const Entry& entry, const Author& author);
@@ -53,8 +54,8 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] Outcome unknown_recipient(const Entry& entry, const AgentId& agent) const;
   // Returns nothing if the message can be added to this mailbox. A repetition is not a failure.
   // `earlier_copies` are those of the same broadcast that were accepted for other mailboxes.
-  [[nodiscard]] std::optional<Outcome> check_delivery(const Session& session, const Entry& entry,
-                                                      const AgentId& to,
+  [[nodiscard]] std::optional<Outcome> check_delivery(const Session& session,
+                                                      const Mutation& mutation, const AgentId& to,
                                                       const StoredMessage& message,
                                                       std::size_t earlier_copies = 0);
   // If the instance has left, moves its messages to the mailbox of its agent while that has room.

@@ -80,8 +80,9 @@ std::vector<Key> Ledger::repeat_purges() {
         is_task_key(key.value()) && find(claim))
       commit({{claim, system_record(std::nullopt, {})}});
     // The gate has admitted the first purge, and nothing may keep the value now.
-    commit({head().next(), {}, false, {{key, system_record(std::nullopt, {})}}, {}}, Permit(1),
-           Logged::kAsPurge);
+    commit(
+        {head().next(), {}, false, {{key, system_record(std::nullopt, {{kPurged, "true"}})}}, {}},
+        Permit(1), Logged::kAsPurge);
     tables_.erase(AuxTable::kLaterPurges, key.value());
   }
   return keys;

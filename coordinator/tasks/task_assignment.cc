@@ -57,6 +57,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
     step_.count("tasks_past_deadline");
     claims_.revoke(std::string(held->pattern), kDeadlinePassed);
   }
+  expire_tasks();
   const auto id = queue_.next(request.pattern, wanted.can, step_.now());
   const std::optional<ClaimResult> refusal = id ? assignment_refusal() : std::nullopt;
   if (request.wait_millis > 0 && (!id || refusal))
@@ -90,6 +91,10 @@ std::optional<ClaimResult> TaskService::assignment_refusal() const {
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
   if (const std::optional<Outcome> paused = ledger_.capacity().check_assignment())
     return claim_refusal(Code::kUnavailable, paused->reason, paused->text);
+  if (restores_.awaits_workers())
+    return claim_refusal(Code::kUnavailable, Reason::kNone,
+                         "the store was just restored, so tasks wait a few seconds for the workers "
+                         "to report what they had completed");
   return std::nullopt;
 }
 
@@ -128,7 +133,8 @@ std::optional<PrefetchedTask> TaskService::prefetch(const Session& worker,
   const Task& task = active_.find(*id)->second;
   const Key key = task_key(*id);
   if (task.deadline_millis > 0 || !task.group.empty() || task.attempts > 0 || task.retries == 0 ||
-      !task.after.empty() || !worker.rights->allows(Act::kWrite, key.value()) ||
+      task.expires_wall_millis > 0 || !task.after.empty() ||
+      !worker.rights->allows(Act::kWrite, key.value()) ||
       checkpoint_of(ledger_.find(claim_key(key.value())).get()))
     return std::nullopt;
   // If the reply is lost, only the claim's record tells the worker to return the task.
@@ -268,8 +274,10 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
 void TaskService::on_claim_dropped(const Claim& claim) {
   if (claim.asked) assignments_.erase({claim.holder, claim.asked});
   ledger_.capacity().attempts_without_room().erase(claim.pattern);
-  if (!claim.stopping) return;
+  if (!is_task_key(claim.pattern)) return;
   const std::string id(task_id_of(claim.pattern));
+  if (const auto task = active_.find(id); task != active_.end()) await_expiry(task->second);
+  if (!claim.stopping) return;
   if (stopping_.erase(id) == 0) return;
   set_deadline(id, Instant::never());
   queue_.finish(id, false);
@@ -290,6 +298,7 @@ void TaskService::serve_waiters() {
   }
   if (!step_.may_delete()) return;
   follow_wall_clock();
+  expire_tasks();
   // Promote even if no claim can be granted, or next_wake() would stay in the past.
   queue_.promote(step_.now());
   while (!paused && claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {

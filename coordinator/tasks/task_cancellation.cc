@@ -155,7 +155,7 @@ Outcome TaskService::purge(const Session& session, const Entry& entry, const std
     changes.pop_back();  // the cancelled task's record
   }
   ended_.remove(id);
-  changes.push_back(forget(id));
+  changes.push_back({forget(id).key, ledger_.system_record(std::nullopt, {{kPurged, "true"}})});
   ledger_.commit(std::move(changes), author);
   Outcome outcome = ledger_.committed();
   serve_waiters();  // a dead task may have limited its group

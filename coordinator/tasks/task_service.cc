@@ -87,6 +87,7 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   task.ended_by = by;
   task.ended_wall_millis = step_.wall_millis();
   changes.push_back(task_change(task));
+  expiries_.erase({task.expires_wall_millis, task.id});
   unconfirmed_.erase(task.id);
   lost_prefetched_.erase(task.id);
   without_room_since_.erase(task.id);
@@ -246,14 +247,7 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
   set_deadline(task.id, Instant::never());
   task.retry_after_millis = std::max(report.retry_after_millis.value_or(0), min_delay_millis);
   if (!report.retry || task.attempts > task.retries) {
-    std::ranges::move(queue_.set_aside(task.id, ready_at(step_.now(), min_delay_millis)),
-                      std::back_inserter(blocked_));
-    task.state = TaskState::kDead;
-    task.ended_by = by;
-    task.ended_wall_millis = step_.wall_millis();
-    task.retry_wall_millis = 0;
-    ++dead_count_;
-    step_.count("tasks_dead");
+    mark_dead(task, by, ready_at(step_.now(), min_delay_millis));
   } else {
     const std::int64_t backoff =
         std::max(report.retry_after_millis.value_or(backoff_of(task)), min_delay_millis);
@@ -263,6 +257,16 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
     step_.count(report.throttled ? "tasks_throttled" : "tasks_failed");
   }
   changes.push_back(task_change(task));
+}
+
+void TaskService::mark_dead(Task& task, const AgentId& by, Instant stopped_at) {
+  std::ranges::move(queue_.set_aside(task.id, stopped_at), std::back_inserter(blocked_));
+  task.state = TaskState::kDead;
+  task.ended_by = by;
+  task.ended_wall_millis = step_.wall_millis();
+  task.retry_wall_millis = 0;
+  ++dead_count_;
+  step_.count("tasks_dead");
 }
 
 void TaskService::restore() {
@@ -364,6 +368,7 @@ void TaskService::tick() {
 
 void TaskService::sweep() {
   follow_wall_clock();
+  expire_tasks();
   evict_ended();
   forget_old_starts();
   std::erase_if(throttled_, [this](const std::string& id) { return !waits_alone(id); });
@@ -417,6 +422,7 @@ void TaskService::on_clear() {
   ended_ = {};
   done_.clear();
   by_age_.clear();
+  expiries_.clear();
   blocked_.clear();
   stopping_.clear();
   assignments_.clear();
@@ -441,6 +447,7 @@ void TaskService::remember(Task task) {
   task.body.reset();
   for (const std::string& dependency : task.after) pin(dependency);
   if (task.was_throttled()) throttled_.insert(task.id);
+  await_expiry(task);
   const std::string id = task.id;
   active_.emplace(id, std::move(task));
 }

@@ -14,6 +14,7 @@
 
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/claims/claim_service.h"
+#include "coordinator/services/restores.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "features/tasks/ended_tasks.h"
@@ -28,8 +29,14 @@ inline constexpr Millis kWaitLease{10'000};
 
 class TaskService final : public SwarmService, public KeyspaceHandler, public ClaimDelegate {
  public:
-  TaskService(StepContext& step, Ledger& ledger, const WriteRules& rules, ClaimService& claims)
-      : step_(step), ledger_(ledger), tables_(ledger.tables()), rules_(rules), claims_(claims) {}
+  TaskService(StepContext& step, Ledger& ledger, const WriteRules& rules, ClaimService& claims,
+              const Restores& restores)
+      : step_(step),
+        ledger_(ledger),
+        tables_(ledger.tables()),
+        rules_(rules),
+        claims_(claims),
+        restores_(restores) {}
 
   // Open and dead tasks by id, without their bodies.
   [[nodiscard]] const std::map<std::string, Task, std::less<>>& active() const { return active_; }
@@ -105,6 +112,12 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome apply_report(const Session& session, const Mutation& mutation,
                                      const std::string& id, Result<TaskReport> report,
                                      const Author& author);
+  [[nodiscard]] std::optional<Outcome> check_result(const Key& key, const TaskReport& report) const;
+  // Repeats a completion that a restore has lost. It needs no claim, and the task need not exist.
+  [[nodiscard]] Outcome mark_done(const Session& session, const Mutation& mutation,
+                                  const std::string& id, TaskReport report, const Author& author);
+  // True for a lost addition whose task has been marked as done, or has run since.
+  [[nodiscard]] bool has_ended_since(const Mutation& addition, const std::string& id) const;
   [[nodiscard]] Outcome reopen(Task& task, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome change(const Session& session, Task& task, const TaskReport& wanted,
                                const Author& author);
@@ -163,6 +176,11 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.
   void fail_attempt(Task& task, const AgentId& by, TaskReport report, std::vector<Change>& changes,
                     std::int64_t min_delay_millis = 0);
+  // Takes the task out of the queue until it is retried by hand.
+  void mark_dead(Task& task, const AgentId& by, Instant stopped_at);
+  void await_expiry(const Task& task);
+  // Marks the tasks as dead that have expired and are not running. Commits.
+  void expire_tasks();
   // Keeps a cancelled task, which is held in queue_, there until its stopping claim ends.
   void await_stop(const std::string& id);
   [[nodiscard]] std::uint64_t ended_bytes_max() const;
@@ -209,6 +227,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   SideTables& tables_;
   const WriteRules& rules_;
   ClaimService& claims_;
+  const Restores& restores_;
   TaskMap active_;   // open and dead tasks, without their bodies
   TaskQueue queue_;  // the same tasks; dead ones are marked as held
   Instant next_eviction_alarm_{0};
@@ -227,6 +246,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Held placeholders in queue_, by the time of their removal; see reserve_slot().
   std::set<std::pair<Instant, std::string>> reserved_slots_;
   std::uint64_t reservations_ = 0;
+  std::set<std::pair<std::int64_t, std::string>> expiries_;  // of active tasks, by the wall clock
   std::size_t dead_count_ = 0;
   std::set<std::string> throttled_;  // tasks that may still wait alone; see waits_alone()
   std::set<std::pair<Instant, std::string>> pause_ends_;  // with their groups

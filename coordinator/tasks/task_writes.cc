@@ -67,8 +67,10 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
   const Result<Json::Object> document = document_object("task", put->bytes);
   if (document && document->contains("state"))
     return apply_report(session, mutation, id, read_task_report(*document), author);
-  return add(&session, entry, document ? read_task(id, *document) : read_task(id, put->bytes),
-             mutation.fence, &author);
+  if (has_ended_since(mutation, id)) return ledger_.unchanged();
+  Result<Task> task = document ? read_task(id, *document) : read_task(id, put->bytes);
+  if (task) task->expires_wall_millis = expiry_of(mutation, entry).value_or(0);
+  return add(&session, entry, std::move(task), mutation.fence, &author);
 }
 
 Outcome TaskService::add_scheduled(Task task) {
@@ -152,6 +154,8 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
   if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
+  if (mutation.was_lost() && report->kind == TaskReport::Kind::kDone)
+    return mark_done(session, mutation, id, *std::move(report), author);
   if (std::optional<Outcome> denied =
           rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
     return *std::move(denied);
@@ -191,18 +195,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   std::vector<Change> changes;
   std::expected<Permit, WriteRefusal> permit;
   if (report->kind == TaskReport::Kind::kDone) {
-    // A task stored by an older version may exceed today's size limit.
-    const RecordPtr record = ledger_.find(entry.key);
-    const std::size_t current =
-        record && record->live()
-            ? size_of(*record->value) + attached_bytes(entry.key.value(), register_in(record.get()))
-            : 0;
-    if (report->result &&
-        current + to_json(*report->result).size() + kTaskEndBytes > limits::kValueBytes)
-      return refused(Code::kRejected, Reason::kTooLarge,
-                     fmt::format("the result is too large for a task that already has {} bytes; "
-                                 "store it under a separate key",
-                                 current));
+    if (auto too_large = check_result(entry.key, *report)) return *std::move(too_large);
     permit = rules_.admit_attached({Origin::kTask, {}, payer_of(session)}, report->writes);
     if (!permit)
       return refused(permit.error().code, permit.error().reason,
@@ -235,6 +228,22 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   return outcome;
 }
 
+// A task stored by an older version may exceed today's size limit.
+std::optional<Outcome> TaskService::check_result(const Key& key, const TaskReport& report) const {
+  const RecordPtr record = ledger_.find(key);
+  const std::size_t current =
+      record && record->live()
+          ? size_of(*record->value) + attached_bytes(key.value(), register_in(record.get()))
+          : 0;
+  if (!report.result ||
+      current + to_json(*report.result).size() + kTaskEndBytes <= limits::kValueBytes)
+    return std::nullopt;
+  return ledger_.refusal(key, Code::kRejected, Reason::kTooLarge,
+                         fmt::format("the result is too large for a task that already has {} "
+                                     "bytes; store it under a separate key",
+                                     current));
+}
+
 Outcome TaskService::reopen(Task& task, const Entry& entry, const Author& author) {
   follow_wall_clock();
   const TaskQueue::Slot& slot = queue_.slots().at(task.id);
@@ -251,6 +260,7 @@ Outcome TaskService::reopen(Task& task, const Entry& entry, const Author& author
                                            : "`waggle task change` sets a start time"));
   task.state = TaskState::kOpen;
   task.attempts = 0;
+  expiries_.erase({std::exchange(task.expires_wall_millis, 0), task.id});
   task.ended_wall_millis = 0;
   task.ended_by = {};
   queue_.give_back(task.id, Instant{0});

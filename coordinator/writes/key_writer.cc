@@ -51,6 +51,24 @@ bool changes_part(const Mutation& mutation, const Entry& entry) {
          !is_one_of<PutOp, DeleteOp, ReplaceOp>(entry.op);
 }
 
+bool removes_what_was_seen(const Op& op) {
+  const auto* flag = std::get_if<FlagOp>(&op_at_path(op));
+  return flag != nullptr ? !flag->on : is_one_of<DeleteOp, SetRemoveOp, ResetOp>(op_at_path(op));
+}
+
+// A lost removal may be sent again before the lost write of another agent that it had removed.
+Verdict repeat_lost_removal(const Entry& entry, const Record* current, const Author& author) {
+  if (!std::holds_alternative<DeleteOp>(entry.op))
+    return Verdict::conflicts(
+        ConflictKind::kConcurrentUpdate,
+        fmt::format("what this write had removed from '{}' is not there, but another agent may "
+                    "still send it again; read the key and write again",
+                    entry.key.value()));
+  // The key's policy then weighs that write against this tombstone.
+  return current == nullptr || current->stamp() < author.hlc ? Verdict::applies(std::nullopt)
+                                                             : Verdict::nothing();
+}
+
 // Records when another writer last changed the key, and which one has lost a part of the value.
 void note_other_writers(const Record* before, const Verdict& verdict, const Author& author,
                         Record& record) {
@@ -263,6 +281,10 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
                       "writer had not seen; read it and write again",
                       entry.key.value()));
   }
+  if (item.verdict.kind == Verdict::Kind::kNothing && mutation.was_lost() &&
+      removes_what_was_seen(entry.op) && !objects_.resolves(entry.key) &&
+      (mutation.entries.size() == 1 || std::holds_alternative<DeleteOp>(entry.op)))
+    item.verdict = repeat_lost_removal(entry, item.current.get(), author);
   // A group commits whole or not at all.
   if (item.verdict.kind == Verdict::Kind::kApply && item.verdict.conflict != ConflictKind::kNone &&
       !standing.alone && !objects_.resolves(entry.key))
@@ -444,6 +466,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
                                    is_purge(item.entry->op) ? nullptr : item.current.get());
   record->value = std::move(item.verdict.value);
   record->metadata = item.entry->metadata;
+  if (!record->live()) record->metadata.erase(kPurged);
+  if (is_purge(item.entry->op)) record->metadata = {{kPurged, "true"}};
   record->content = item.content;
   record->merge_state = item.verdict.merge_state;
   record->prepared = item.delta;

@@ -513,7 +513,8 @@ std::optional<Outcome> WritePipeline::check_swarm(const Session& session,
   Revision heard = mutation.context.heard;
   for (const Entry& entry : mutation.entries)
     heard = std::max(heard, revision_seen(mutation, entry));
-  heard = ledger_.local_revision({mutation.context.epoch, heard});
+  heard = mutation.was_lost() ? mutation.resends->revision
+                              : ledger_.local_revision({mutation.context.epoch, heard});
   if (!heard || heard >= begins) return std::nullopt;
   Outcome outcome = ledger_.refusal(
       mutation.entries.front().key, Code::kRejected, Reason::kBaseLost,
@@ -522,6 +523,29 @@ std::optional<Outcome> WritePipeline::check_swarm(const Session& session,
                   ledger_.id().value()));
   outcome.returned.emplace();
   return outcome;
+}
+
+std::optional<Outcome> WritePipeline::check_age(const Mutation& mutation) {
+  // A second restore may have brought back the history that the first had lost.
+  if (mutation.was_lost() && mutation.resends->epoch && !ledger_.was_undone(*mutation.resends))
+    return ledger_.unchanged();
+  const auto refused = [&](const Key& key, Reason reason, std::string text) {
+    Outcome outcome = ledger_.refusal(key, Code::kRejected, reason, std::move(text));
+    outcome.returned.emplace();
+    return outcome;
+  };
+  for (const Entry& entry : mutation.entries) {
+    if (const auto expiry = expiry_of(mutation, entry); expiry && *expiry <= step_.wall_millis())
+      return refused(entry.key, Reason::kExpired,
+                     fmt::format("the write to '{}' expired {} ms before it could be applied",
+                                 entry.key.value(), step_.wall_millis() - *expiry));
+    const RecordPtr current = mutation.was_lost() ? ledger_.find(entry.key) : nullptr;
+    if (was_purged(current.get()) && current->version > mutation.resends->revision)
+      return refused(entry.key, Reason::kBaseLost,
+                     fmt::format("'{}' was purged, so this lost write is not applied again",
+                                 entry.key.value()));
+  }
+  return std::nullopt;
 }
 
 std::optional<Outcome> WritePipeline::check_earlier_refusals(const Session& session,
@@ -558,6 +582,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_swarm(session, mutation)) return *std::move(refusal);
+  if (auto reply = check_age(mutation)) return *std::move(reply);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
   if (waiting_.blocks(mutation, turn_)) return hold(mutation);

@@ -99,6 +99,8 @@ class WritePipeline {
                                                    const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);
+  // Answers a write that has expired, or a lost one that must not be applied again.
+  [[nodiscard]] std::optional<Outcome> check_age(const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_earlier_refusals(const Session& session,
                                                               const Mutation& mutation,
                                                               Seq confirmed);

@@ -79,6 +79,8 @@ struct StoredMessage {
   std::string fingerprint{};     // recognizes a repetition
   AgentId sent_to{};             // the instance that left, if it was forwarded from one
   std::uint64_t deliveries = 0;  // only in the answer to a receive; never stored
+  // Of a tombstone: it was acknowledged in a history that a restore has lost, with the message.
+  bool marked = false;
 };
 [[nodiscard]] Metadata to_metadata(const StoredMessage& message);
 // Also reads the tombstone of an acknowledged message, which keeps `from` and `fingerprint`.

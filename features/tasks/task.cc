@@ -271,6 +271,7 @@ std::string to_json(const Task& task, std::string_view earlier) {
   if (task.deadline_millis > 0) out.add("deadline_ms", task.deadline_millis);
   if (task.ended_wall_millis > 0) out.add("ended_at", task.ended_wall_millis);
   if (!task.ended_by.empty()) out.add("ended_by", task.ended_by.value());
+  if (task.expires_wall_millis > 0) out.add("expires_at", task.expires_wall_millis);
   if (!task.failures.empty()) out.add("failures", failures_json(task.failures));
   if (!task.group.empty()) out.add("group", task.group);
   if (!task.needs.empty()) out.add("needs", json_texts(task.needs));
@@ -309,6 +310,7 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
         fields.read_whole("retry_at", 0, kLatest, task->retry_wall_millis),
         fields.read_whole("retry_after_ms", 0, kLatest, task->retry_after_millis),
         fields.read_whole("ended_at", 0, kLatest, task->ended_wall_millis),
+        fields.read_whole("expires_at", 0, kLatest, task->expires_wall_millis),
         fields.read_whole("reported_under", 0, kLatest, reported_under),
         read_failures(fields, "failures", task->failures),
         read_failures(fields, "stops", task->stops)})

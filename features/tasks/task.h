@@ -6,8 +6,8 @@
 //
 //   given    title, body, needs, priority, after, always, retries, backoff_ms, deadline_ms,
 //            not_before or delay_ms, group, concurrency, rate, traceparent
-//   added    by, added_at, added, state; attempts, failures, stops, retry_at, retry_after_ms;
-//            ended_at, ended_by, reported_under, result
+//   added    by, added_at, added, expires_at, state; attempts, failures, stops, retry_at,
+//            retry_after_ms; ended_at, ended_by, reported_under, result
 //   granted  outcomes, only in the copy that the worker of an "always" task gets
 
 #include <cstdint>
@@ -60,7 +60,8 @@ struct Task {
   std::int64_t backoff_millis = 1'000;  // before the second attempt; doubled with each further one
   std::int64_t deadline_millis = 0;     // per attempt; 0: none
   std::int64_t not_before_wall_millis = 0;
-  std::int64_t delay_millis = 0;  // as given; the coordinator turns it into `not_before`
+  std::int64_t delay_millis = 0;         // as given; the coordinator turns it into `not_before`
+  std::int64_t expires_wall_millis = 0;  // no attempt starts from then on; 0: never
   std::string group;
   std::uint32_t concurrency = 0;  // of the group
   Rate rate;

@@ -1,0 +1,67 @@
+// Keeps tasks from running again whose completion a restore has lost.
+
+#include <fmt/format.h>
+
+#include "coordinator/admission/claim_rights.h"
+#include "coordinator/tasks/task_service.h"
+#include "features/claims/claim_record.h"
+#include "protocol/actor.h"
+#include "protocol/swarm_epoch.h"
+
+namespace waggle::coord {
+
+Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
+                               const std::string& id, TaskReport report, const Author& author) {
+  const Key& key = mutation.entries.front().key;
+  if (const Status valid = check_task_id(id); !valid)
+    return ledger_.refusal(key, Code::kRejected, Reason::kInvalid, valid.error().text);
+  if (!session.rights->covers(Act::kClaim, key.value()))
+    return ledger_.refusal(key, Code::kDenied, Reason::kNotAllowed,
+                           fmt::format("completing '{}' needs permission to claim it", id));
+  const RecordPtr record = ledger_.find(key);
+  if (!active_.contains(id) && record && record->live()) return ledger_.unchanged();
+  // A restore raises the tokens to its base. A claim from the snapshot had ended before the report.
+  const Claim* const held = claims_.table().find(key.value());
+  if (held != nullptr && !may_use_token(session, *held) &&
+      held->token.value() > revision_base_of(step_.store(), ledger_.state().row()).value())
+    return ledger_.refusal(
+        key, Code::kDenied, Reason::kClaimed,
+        fmt::format("another worker has started the task '{}' again since the restore", id));
+  if (auto too_large = check_result(key, report)) return *std::move(too_large);
+
+  const AgentId by = actor_name(actor_of(session));
+  if (!active_.contains(id)) {
+    Task task;
+    task.id = id;
+    task.by = by;
+    task.title = "(added and completed before a restore)";
+    task.added = ledger_.head().next();
+    task.added_wall_millis = step_.wall_millis();
+    by_age_.emplace(task.added, id);
+    enqueue(task, Instant{0});
+    remember(std::move(task));
+  }
+  const auto found = active_.find(id);
+  found->second.reported_under = mutation.fence;
+  found->second.result = std::move(report.result);
+  found->second.retry_wall_millis = found->second.retry_after_millis = 0;
+  std::vector<Change> changes;
+  finish(found, TaskState::kDone, by, changes);
+  queue_.finish(id, true);
+  if (const RecordPtr claim = ledger_.find(claim_key(key.value())); claim && claim->live())
+    changes.push_back({claim_key(key.value()), ledger_.system_record(std::nullopt, {})});
+  if (held != nullptr) claims_.drop(Claim(*held));
+  ledger_.commit(std::move(changes), author);
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+// The record of an ended task is deleted after a while, and then its tombstone tells.
+bool TaskService::has_ended_since(const Mutation& addition, const std::string& id) const {
+  const RecordPtr record = addition.was_lost() ? ledger_.find(task_key(id)) : nullptr;
+  return record && record->version > addition.resends->revision &&
+         (!record->live() || done_.contains(id));
+}
+
+}  // namespace waggle::coord
