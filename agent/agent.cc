@@ -17,6 +17,7 @@
 #include "agent/rounds/sync_client.h"
 #include "agent/tree/tree_service.h"
 #include "agent/waits/wait_client.h"
+#include "agent/writing/acknowledged_writes.h"
 #include "agent/writing/refused_work.h"
 #include "agent/writing/updater.h"
 #include "agent/writing/write_client.h"
@@ -89,6 +90,7 @@ struct Agent::Parts {
   StandingOffers standing;
   WriteClient writes;
   RefusedWork refused;
+  AcknowledgedWrites acknowledged;
   RoundResponder rounds;
   SyncClient syncs;
   EphemeralService ephemeral;
@@ -118,7 +120,8 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       submitter(step, link, *follower, claims, outbox),
       standing(step, link, replica, received),
       writes(step, link, *follower, view, received, claims, outbox, submitter, standing),
-      refused(step, outbox),
+      refused(step, link, outbox, submitter),
+      acknowledged(step, link, *follower, outbox, submitter, refused),
       rounds(step, link, *follower, view, received, submitter, standing),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
@@ -132,6 +135,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
   step.add_component(received);
   step.add_component(writes);
   step.add_component(submitter);
+  step.add_component(acknowledged);
   for (Service* service : services) step.add_component(*service);
   step.add_component(claims);
   step.add_component(*follower);
@@ -178,7 +182,7 @@ void Agent::Parts::run(const Command& command) {
     reader.read(*read);
   } else if (const auto* handed_over = get_if<ReceivedCommand>(&command)) {
     received.note(*handed_over);
-    if (handed_over->committed.revision) submitter.note_direct_commit(handed_over->committed);
+    if (handed_over->committed.revision) acknowledged.note_direct_commit(handed_over->committed);
   } else if (const auto* resume = get_if<ResumeCommand>(&command)) {
     step.notify(&Component::on_resume, *resume);
     step.discard_saved();
@@ -311,6 +315,7 @@ void Agent::Parts::on_ack(const HeartbeatAck& ack) {
   submitter.check_clock(ack.wall_millis, link.asked_at(ack));
   if (!link.handle(ack) || !link.attached()) return;
   follower->catch_up_to(ack.head);
+  acknowledged.on_ack(ack);
   claims.reconcile_waits(ack.waiting);
   // If some keys are private, the digest comes here instead of in the broadcast.
   if (ack.digest != Hash128{}) follower->verify(ack.head, ack.digest);
@@ -386,8 +391,8 @@ std::vector<Change> Agent::view_all(std::string_view glob) const {
 const EphemeralCopy& Agent::ephemeral_copy() const {
   return parts_->ephemeral_keys;
 }
-const std::deque<KeptRefusal>& Agent::kept_refusals() const {
-  return parts_->refused.kept();
+std::vector<KeptRefusal> Agent::kept_refusals() const {
+  return parts_->refused.list();
 }
 const ReceivedVersions& Agent::received() const {
   return parts_->received;

@@ -52,7 +52,7 @@ class Agent final : public Core {
   // Every live key of the view that matches the glob, in order.
   [[nodiscard]] std::vector<Change> view_all(std::string_view glob) const;
   [[nodiscard]] const EphemeralCopy& ephemeral_copy() const;
-  [[nodiscard]] const std::deque<KeptRefusal>& kept_refusals() const;
+  [[nodiscard]] std::vector<KeptRefusal> kept_refusals() const;
   [[nodiscard]] const agent_core::ReceivedVersions& received() const;
   [[nodiscard]] const OwnClaims& claims() const;
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const;

@@ -31,6 +31,14 @@ bool is_broadcast(const Message& message) {
   return is_one_of<StateUpdate, EphemeralUpdate, Heartbeat>(message);
 }
 
+// A restored snapshot may be older than the epoch, and then shows only as a change of family.
+bool may_be_restored(const Welcome& welcome, Epoch earlier) {
+  return same_family(earlier, welcome.epoch) ||
+         std::ranges::any_of(welcome.lineage, [&](const EpochEnd& end) {
+           return !same_family(end.epoch, welcome.epoch);
+         });
+}
+
 }  // namespace
 
 SessionLink::SessionLink(Step& step, const Replica& replica, const Outbox& outbox,
@@ -53,6 +61,23 @@ Revision SessionLink::end_of(Epoch earlier) const {
   if (earlier == epoch()) return kSeenEverything;
   const auto end = std::ranges::find(welcome_.lineage, earlier, &EpochEnd::epoch);
   return end != welcome_.lineage.end() ? end->last : Revision();
+}
+
+Revision SessionLink::shared_with(const Cursor& cursor) const {
+  const Lineage& lineage = welcome_.lineage;
+  if (cursor.epoch == epoch() || std::ranges::contains(lineage, cursor.epoch, &EpochEnd::epoch))
+    return std::min(cursor.revision, end_of(cursor.epoch));
+  if (lineage.size() >= kEpochsMax && cursor.revision <= lineage.front().last)
+    return cursor.revision;  // the lineage has forgotten it
+  // The epoch began after the backup.
+  Revision shared;
+  for (const EpochEnd& end : lineage)
+    if (same_family(end.epoch, cursor.epoch) && end.last < cursor.revision) shared = end.last;
+  return shared;
+}
+
+bool SessionLink::may_descend_from(Epoch earlier) const {
+  return welcome_.level > Level::kMemory && may_be_restored(welcome_, earlier);
 }
 
 Status SessionLink::check_can_write() const {
@@ -224,10 +249,7 @@ bool SessionLink::accept_store(const Welcome& welcome) {
   if (!held || related || source == Level::kMemory || (replica_.keys() == 0 && outbox_.empty()))
     return true;
   const bool was_durable = source != Level::kNone || welcome.level > Level::kMemory;
-  const bool restored = same_family(held, welcome.epoch) ||
-                        std::ranges::any_of(welcome.lineage, [&](const EpochEnd& end) {
-                          return !same_family(end.epoch, welcome.epoch);
-                        });
+  const bool restored = may_be_restored(welcome, held);
   if (!was_durable || restored || !step_.options().stored || step_.options().accept_new_store) {
     step_.deliver(Alarm{fmt::format(
         "the coordinator's store does not contain this agent's history; replacing the replica "

@@ -36,6 +36,10 @@ class SessionLink final : public Component {
   [[nodiscard]] Epoch epoch() const { return welcome_.epoch; }
   // The last revision of an earlier epoch that the current history includes; 0 if it is unknown.
   [[nodiscard]] Revision end_of(Epoch earlier) const;
+  // The newest revision that the current history shares with the one that led to this cursor.
+  [[nodiscard]] Revision shared_with(const Cursor& cursor) const;
+  // False if the coordinator's store cannot be the one that had this epoch, nor a copy of it.
+  [[nodiscard]] bool may_descend_from(Epoch earlier) const;
   // True if the agent fetches changes instead of receiving broadcasts.
   [[nodiscard]] bool polls() const;
   [[nodiscard]] Millis heartbeat() const { return Millis{heartbeat_millis_}; }

@@ -506,7 +506,13 @@ void ClaimClient::finish() {
   // A grant may be in transit, and only the repeats of its request keep it from expiring.
   if (link_is_slow()) own_.resume_repeating_except({}, step_.now());
   own_.renew_due(step_.now(), [this] { return new_id(); });
+  const bool may_repeat_work = follower_.may_repeat_work();
+  if (!may_repeat_work && std::exchange(withheld_take_, false)) own_.ask_again(step_.now());
   for (ClaimRequest& request : own_.to_send(step_.now())) {
+    if (may_repeat_work && is_task_key(request.pattern) && own_.is_take(request.request)) {
+      withheld_take_ = true;
+      continue;
+    }
     request.session = link_.session();
     link_.send(make_message(std::move(request)));
   }

@@ -126,6 +126,7 @@ class ClaimClient final : public Component {
   Calls calls_;  // in the order made
   std::multimap<RequestId, Calls::iterator> started_;
   std::map<std::string, Holder> holders_;  // may also list claims that have ended
+  bool withheld_take_ = false;             // see Follower::may_repeat_work()
 };
 
 }  // namespace waggle::agent_core

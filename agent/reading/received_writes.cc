@@ -79,7 +79,7 @@ bool ReceivedVersions::filter(Delivery& delivery) {
   auto* const settled = get_if<WriteSettled>(&delivery);
   const Pending* const write =
       settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
-  if (write == nullptr) return true;
+  if (write == nullptr || write->mutation.resends) return true;
   const Outcome& outcome = settled->outcome;
   const bool lost = outcome.final() && outcome.code != Code::kCommitted;
   for (const Entry& entry : write->mutation.entries) {

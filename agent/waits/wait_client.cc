@@ -101,7 +101,7 @@ Instant WaitClient::next_wake() const {
   Instant wake = Instant::never();
   for (const auto& [request, wait] : waits_) {
     wake = std::min(wake, deadline(wait));
-    if (link_.attached() && !wait.after_write) wake = std::min(wake, wait.send_at);
+    if (can_send() && !wait.after_write) wake = std::min(wake, wait.send_at);
   }
   return wake;
 }
@@ -122,7 +122,7 @@ void WaitClient::tick() {
 }
 
 void WaitClient::finish() {
-  if (!link_.attached()) return;
+  if (!can_send()) return;
   for (auto& [request, wait] : waits_) {
     const bool was_behind = wait.after_write.has_value();
     if (awaits_write(wait) || step_.now() < wait.send_at) continue;

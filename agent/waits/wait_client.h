@@ -43,6 +43,7 @@ class WaitClient final : public Service {
     Instant send_at;
   };
 
+  [[nodiscard]] bool can_send() const { return link_.attached() && !follower_.may_repeat_work(); }
   [[nodiscard]] Instant deadline(const Wait& wait) const;
   [[nodiscard]] bool awaits_write(Wait& wait) const;
   void on_result(const QueryResult& result);

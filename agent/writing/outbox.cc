@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "protocol/mail_keys.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
 namespace {
@@ -18,6 +20,12 @@ bool is_conditional(const Mutation& mutation) {
   });
 }
 
+bool is_lost_work(const Mutation& mutation) {
+  if (!mutation.was_lost()) return false;
+  const std::string& key = mutation.entries.front().key.value();
+  return is_task_key(key) || is_mail_key(key);
+}
+
 std::size_t bytes_of(const Pending& pending) {
   return wire_size(pending.mutation) + pending.intent.patch.size();
 }
@@ -28,6 +36,7 @@ void Outbox::restore(const OutboxRow& row) {
   if (!row.mutation) return;
   Line& line = lines_[row.incarnation];
   line.order = row.order;
+  line.resends = row.mutation->resends.has_value();
   if (!line.confirmed && !line.last) line.confirmed = Seq(row.seq.value() - 1);
   // What is missing in between was answered before.
   if (line.last)
@@ -52,6 +61,7 @@ void Outbox::restore(const OutboxRow& row) {
   } else {
     unanswered_.insert(place);
     ++line.unanswered;
+    if (is_lost_work(pending.mutation)) ++lost_work_;
   }
   index(*pending_.emplace(place, std::move(pending)).first);
 }
@@ -74,6 +84,7 @@ void Outbox::invalidate(const Place& place, const Pending& pending) const {
 }
 
 void Outbox::index(const Writes::value_type& write) {
+  if (write.second.mutation.resends) return;
   invalidate(write.first, write.second);
   for (const Entry& entry : write.second.mutation.entries) {
     auto& writes = by_key_[entry.key].writes;
@@ -102,6 +113,8 @@ Pending& Outbox::add(Mutation mutation, RequestId request, bool has_context, std
                      Intent intent) {
   Line& line = lines_[incarnation_];
   line.last = line.last.next();
+  line.resends = mutation.resends.has_value();
+  if (is_lost_work(mutation)) ++lost_work_;
   mutation.incarnation = incarnation_;
   mutation.seq = line.last;
   const Place place{line.order, line.last};
@@ -145,6 +158,7 @@ bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool 
   Pending* pending = find(incarnation, seq);
   if (pending == nullptr || pending->answered) return false;
   Line& line = lines_[incarnation];
+  if (is_lost_work(pending->mutation)) --lost_work_;
   pending->answered = true;
   newest_answered_ = std::max(newest_answered_, place_of(*pending));
   pending->committed = committed;
@@ -199,7 +213,7 @@ void Outbox::drop_reflected(Revision cursor) {
     // One that is not answered is reflected: only its result is awaited, which decides it again.
     if (p->second.answered)
       erase(p);
-    else
+    else if (!p->second.mutation.resends)
       left_view_ = std::max(left_view_, p->first);
   }
 }
@@ -212,7 +226,7 @@ void Outbox::drop_reflected_if(const std::function<bool(const Key&, Revision)>& 
     unindex(*write);
     if (write->second.answered)
       erase(write);
-    else
+    else if (!write->second.mutation.resends)
       left_view_ = std::max(left_view_, write->first);
     return true;
   });
@@ -259,7 +273,7 @@ std::vector<OwnThrough> Outbox::own_through() const {
   std::vector<OwnThrough> through;
   for (const auto& [incarnation, line] : lines_) {
     const auto next = pending_.lower_bound({line.order + 1, Seq(0)});
-    if (next == pending_.begin()) continue;
+    if (next == pending_.begin() || line.resends) continue;
     const auto& newest = std::prev(next)->first;
     if (newest.order == line.order) through.push_back({incarnation, newest.seq});
   }
@@ -270,7 +284,7 @@ std::vector<OwnThrough> Outbox::own_through() const {
 std::vector<OwnThrough> Outbox::all_own() const {
   std::vector<OwnThrough> through;
   for (const auto& [incarnation, line] : lines_)
-    if (line.last) through.push_back({incarnation, line.last});
+    if (line.last && !line.resends) through.push_back({incarnation, line.last});
   if (through.size() <= limits::kOwnThrough) return through;
   std::ranges::sort(through, std::greater(),
                     [this](const OwnThrough& own) { return lines_.at(own.incarnation).order; });
@@ -436,6 +450,7 @@ void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&
   for (auto& [place, pending] : moved) {
     Mutation& mutation = pending.mutation;
     const Incarnation old = mutation.incarnation;
+    line.resends = mutation.resends.has_value();
     line.last = line.last.next();
     renamed[{old, mutation.seq}] = line.last;
     for (Entry& entry : mutation.entries) {

@@ -13,6 +13,9 @@
 //
 // Writes are numbered per incarnation, a start of the process. Incarnations drain in order: nothing
 // of a later one is sent before the earlier one is answered.
+//
+// Refused work that is sent again has incarnations of its own. To the application it is another
+// writer's: it is not in the overlay, and no context of another incarnation names it.
 
 #include <algorithm>
 #include <any>
@@ -123,6 +126,10 @@ class Outbox {
   void restore(const OutboxRow& row);
   // Begins the present incarnation, after all that were restored.
   void begin();
+  void begin(Incarnation fresh) {
+    incarnation_ = fresh;
+    begin();
+  }
 
   [[nodiscard]] Incarnation incarnation() const { return incarnation_; }
   // Given out in the present incarnation; 0: none yet.
@@ -131,6 +138,8 @@ class Outbox {
   // Of all writes that are kept, those among them that are answered and not in the copy yet.
   [[nodiscard]] std::size_t size() const { return pending_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  // True while lost writes of tasks or messages are being sent again.
+  [[nodiscard]] bool repeats_lost_work() const { return lost_work_ > 0; }
   [[nodiscard]] bool empty() const { return pending_.empty(); }
 
   // Adds a write under the next seq; its row goes to the disk.
@@ -229,6 +238,7 @@ class Outbox {
     std::size_t unanswered = 0;  // of this incarnation
     Seq confirmed;               // all results through here were received
     std::set<Seq> ahead;         // results received beyond it
+    bool resends = false;
   };
 
   template <auto kWanted>
@@ -276,6 +286,7 @@ class Outbox {
   bool stores_rows_;
   std::uint64_t next_order_ = 1;
   std::size_t bytes_ = 0;
+  std::size_t lost_work_ = 0;  // unanswered
 };
 
 template <typename Summary>

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -280,12 +281,7 @@ void Rebuilder::Pass::replay(const Pending& write, const Entry& written, const E
 
 void Rebuilder::Pass::withdraw(Pending& write) {
   refuse({&write, newest_, false, {}});
-  owner_.count(write.mutation, false);
-  write.mutation.kind = MutationKind::kWithdrawn;
-  make_unsatisfiable(write.mutation);
-  owner_.step_.count("writes_withdrawn");
-  owner_.outbox_.rewrite(write, owner_.step_.rows());
-  owner_.step_.require_sync();
+  owner_.withdraw(write);
 }
 
 void Rebuilder::Pass::replace(Pending& write, Mutation rebuilt) {
@@ -295,11 +291,12 @@ void Rebuilder::Pass::replace(Pending& write, Mutation rebuilt) {
   const bool rebased =
       rebuilt.context != mutation.context ||
       !std::ranges::equal(rebuilt.entries, mutation.entries, {}, &Entry::seen, &Entry::seen);
-  rebuilt.hlc = rebased ? owner_.step_.timestamp() : Hlc{mutation.hlc.bits + 1};
+  restamp(rebuilt, rebased ? owner_.step_.timestamp() : Hlc{mutation.hlc.bits + 1});
   // So does a contested patch.
   if (const auto& given = rebuilt.entries.front().base.given; given && write.is_patch())
-    rebuilt.hlc = {
-        (mutation.entries.front().base.given ? mutation.hlc : write.applied.made_at).bits + 1};
+    restamp(
+        rebuilt,
+        {(mutation.entries.front().base.given ? mutation.hlc : write.applied.made_at).bits + 1});
   owner_.count(mutation, false);
   mutation = std::move(rebuilt);
   owner_.count(mutation, true);
@@ -412,7 +409,7 @@ void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
     Entry& entry = again.entries.front();
     const Revision seen = std::min(revision_seen(again, entry), link_.end_of(again.context.epoch));
     again.context = {link_.epoch(), seen, outbox_.all_own(), outcome.revision};
-    again.hlc = step_.timestamp();
+    restamp(again, step_.timestamp());
     entry.expect = ExpectUnchanged{};
     entry.seen = {};
     entry.base = {};
@@ -434,6 +431,31 @@ void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
   }
   step_.require_sync();
   refusals_.push_back({&write, outcome.revision, false, {}, outcome.committed});
+}
+
+void Rebuilder::withdraw(Pending& write) {
+  count(write.mutation, false);
+  write.mutation.kind = MutationKind::kWithdrawn;
+  make_unsatisfiable(write.mutation);
+  step_.count("writes_withdrawn");
+  outbox_.rewrite(write, step_.rows());
+  step_.require_sync();
+}
+
+// The replica has no value on which these could be rebuilt.
+void Rebuilder::withdraw_resent_after(const Mutation& refused) {
+  std::set<Key> keys;
+  for (const Entry& entry : refused.entries)
+    if (rebuildable_.contains(entry.key)) keys.insert(entry.key);
+  if (keys.empty()) return;
+  const auto is_affected = [&](const Entry& entry) { return keys.contains(entry.key); };
+  outbox_.for_each([&](Pending& write) {
+    if (!write.mutation.resends || !is_rebuildable(write) ||
+        !std::ranges::any_of(write.mutation.entries, is_affected))
+      return;
+    withdraw(write);
+    for (const Entry& entry : write.mutation.entries) keys.insert(entry.key);
+  });
 }
 
 void Rebuilder::start() {
@@ -468,6 +490,7 @@ void Rebuilder::note(Pending& write, const Outcome& outcome) {
   if (outcome.code == Code::kCommitted || outcome.code == Code::kDuplicate ||
       write.intent.superseded || write.mutation.kind == MutationKind::kWithdrawn)
     return;
+  if (write.mutation.resends) return withdraw_resent_after(write.mutation);
   const bool no_effect =
       outcome.reason == Reason::kOutOfRange || outcome.reason == Reason::kTypeMismatch;
   refusals_.push_back(

@@ -60,6 +60,8 @@ class Rebuilder {
   class Pass;
 
   void count(const Mutation& mutation, bool added);
+  void withdraw(Pending& write);
+  void withdraw_resent_after(const Mutation& refused);
 
   Step& step_;
   const SessionLink& link_;

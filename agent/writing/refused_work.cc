@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
@@ -98,24 +100,82 @@ std::size_t refusal_bytes(const KeptRefusal& write) {
   return bytes + (outcome.returned ? outcome.returned->bytes.size() : 0);
 }
 
+// As for a caller that is gone.
+KeptRefusal shown_refusal(const Mutation& write, WriteSettled settled, bool is_patch) {
+  KeptRefusal shown{.settled = std::move(settled)};
+  shown.settled.request = {};
+  shown.settled.outcome.committed = nullptr;
+  hand_back(write.entries, shown.settled);
+  for (const Entry& entry : write.entries)
+    shown.operations.emplace_back(entry.key, is_patch ? "patch" : verb_of(entry.op));
+  // Only one number is stored, so it is the one that the application knows.
+  if (const OwnThrough first = std::exchange(shown.settled.queued_as, {}); first.seq) {
+    shown.settled.incarnation = first.incarnation;
+    shown.settled.seq = first.seq;
+  }
+  return shown;
+}
+
+KeptRefusal shown_loss(std::uint64_t number, const StoredWrite& write) {
+  WriteSettled settled{{}, write.id.incarnation, write.id.seq, {}};
+  Outcome& outcome = settled.outcome;
+  outcome.code = Code::kStale;
+  outcome.reason = Reason::kLost;
+  outcome.revision = write.at.revision;
+  outcome.text = "this write was acknowledged, and then lost when the store was restored";
+  KeptRefusal shown{.settled = settled};
+  if (const std::optional<Mutation> mutation = write.mutation()) {
+    outcome.key = mutation->entries.front().key;
+    shown = shown_refusal(*mutation, std::move(settled), false);
+  }
+  shown.number = number;
+  return shown;
+}
+
+// Writes that are sent again together, under one incarnation.
+class ResendBatch {
+ public:
+  // Returns false if the write needs earlier ones that the batch lacks.
+  bool add(Mutation write, std::uint64_t predecessors) {
+    std::uint64_t present = 0;
+    for (const Entry& entry : write.entries) present += keys_[entry.key].writes;
+    if (needs_predecessors(write) && present != predecessors) return false;
+    for (Entry& entry : write.entries) {
+      KeyWrites& key = keys_[entry.key];
+      if (auto* mine = std::get_if<ExpectMine>(&entry.expect)) mine->seq = key.last;
+      key = {key.writes + 1, Seq(writes_.size() + 1)};
+    }
+    writes_.push_back(std::move(write));
+    return true;
+  }
+  [[nodiscard]] std::vector<Mutation> take() {
+    keys_.clear();
+    return std::exchange(writes_, {});
+  }
+
+ private:
+  struct KeyWrites {
+    std::uint64_t writes = 0;
+    Seq last;
+  };
+  std::vector<Mutation> writes_;
+  std::map<Key, KeyWrites> keys_;
+};
+
 }  // namespace
 
 void hand_back_if_needed(const Pending& write, WriteSettled& settled) {
   if (must_hand_back(write, settled.outcome)) hand_back(write.mutation.entries, settled);
 }
 
-void RefusedWork::Refusals::add(KeptRefusal write) {
-  bytes += refusal_bytes(writes.emplace_back(std::move(write)));
-}
-
-KeptRefusal RefusedWork::Refusals::take(const std::deque<KeptRefusal>::iterator& write) {
-  bytes -= refusal_bytes(*write);
-  KeptRefusal taken = std::move(*write);
-  writes.erase(write);
-  return taken;
-}
-
-RefusedWork::RefusedWork(Step& step, const Outbox& outbox) : step_(step), outbox_(outbox) {
+RefusedWork::RefusedWork(Step& step, const SessionLink& link, const Outbox& outbox,
+                         Submitter& submitter)
+    : step_(step),
+      link_(link),
+      outbox_(outbox),
+      submitter_(submitter),
+      refused_writes_(step, AuxTable::kResendable),
+      lost_(step, AuxTable::kResendable) {
   if (!step.options().stored) return;
   step.add_filter(*this);
   step.tables().restore_bytes(AuxTable::kRefusedWork,
@@ -126,11 +186,17 @@ RefusedWork::RefusedWork(Step& step, const Outbox& outbox) : step_(step), outbox
                                 }
                                 Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
                                 if (!write) return false;
-                                kept_.add(*std::move(write));
+                                refusal_bytes_ += refusal_bytes(*write);
+                                refusals_.emplace(write->number, *std::move(write));
                                 return true;
                               });
-  std::ranges::sort(kept_.writes, {}, &KeptRefusal::number);
+  WriteTable::restore(step, AuxTable::kResendable, [this](std::uint64_t number, StoredWrite write) {
+    WriteTable& table = write.at.revision ? lost_ : refused_writes_;
+    table.load(number, std::move(write));
+  });
 }
+
+// ---- keeping -----------------------------------------------------------------------------------
 
 bool RefusedWork::filter(Delivery& delivery) {
   const auto* settled = get_if<WriteSettled>(&delivery);
@@ -139,68 +205,188 @@ bool RefusedWork::filter(Delivery& delivery) {
   if (code == Code::kCommitted || code == Code::kDuplicate || code == Code::kParked) return true;
   const Pending* const pending = outbox_.find(settled->incarnation, settled->seq);
   if (pending == nullptr) return true;
-  KeptRefusal write{.settled = *settled};
-  write.settled.request = {};
-  write.settled.outcome.committed = nullptr;
-  hand_back(pending->mutation.entries, write.settled);  // as for a caller that is gone
-  for (const Entry& entry : pending->mutation.entries)
-    write.operations.emplace_back(entry.key,
-                                  pending->intent.patch.empty() ? verb_of(entry.op) : "patch");
+  Recent refusal{shown_refusal(pending->mutation, *settled, !pending->intent.patch.empty()),
+                 for_resending(*pending, settled->outcome)};
   if (!settled->request) {
-    keep(std::move(write));
+    keep(std::move(refusal));
     return true;
   }
-  recent_.add(std::move(write));
-  while (recent_.bytes > kRecentRefusalBytes) (void)recent_.take(recent_.writes.begin());
+  refusal.write.id = {settled->incarnation, settled->seq};
+  recent_bytes_ += refusal_bytes(recent_.emplace_back(std::move(refusal)).shown);
+  for (; recent_bytes_ > kRecentRefusalBytes; recent_.pop_front())
+    recent_bytes_ -= refusal_bytes(recent_.front().shown);
   return true;
 }
 
-void RefusedWork::keep(KeptRefusal write) {
-  write.number = ++last_number_;
-  // Only one number is stored, so it is the one that the application knows.
-  if (const OwnThrough first = std::exchange(write.settled.queued_as, {}); first.seq) {
-    write.settled.incarnation = first.incarnation;
-    write.settled.seq = first.seq;
+StoredWrite RefusedWork::for_resending(const Pending& write, const Outcome& outcome) const {
+  Mutation mutation = write.mutation;
+  if (outcome.changed || outcome.code == Code::kUnknown)
+    return {.obstacle = Obstacle::kMayHaveApplied};
+  StoredWrite stored{.obstacle = own_obstacle(mutation)};
+  if (stored.obstacle != Obstacle::kNone) return stored;
+  if (needs_predecessors(mutation)) return {.obstacle = Obstacle::kPositions};
+  stored.obstacle = rebase(mutation, {link_.epoch(), link_.shared_with(newest_base(mutation))});
+  if (!mutation.resends) mutation.resends.emplace();
+  stored.set(mutation);
+  return stored;
+}
+
+std::uint64_t RefusedWork::next_number() {
+  step_.tables().put(AuxTable::kRefusedWork, kLastNumberRow, std::to_string(++last_number_));
+  return last_number_;
+}
+
+std::uint64_t RefusedWork::keep(Recent refusal) {
+  const std::uint64_t number = refusal.shown.number = next_number();
+  step_.tables().put(AuxTable::kRefusedWork, std::to_string(number), encode_fields(refusal.shown));
+  refusal_bytes_ += refusal_bytes(refusal.shown);
+  refusals_.emplace(number, std::move(refusal.shown));
+  refused_writes_.put(number, std::move(refusal.write));
+  while (refusals_.size() > kRefusalsMax ||
+         std::max(refusal_bytes_, refused_writes_.bytes()) > kKeptRefusalBytes) {
+    remove(refusals_.begin()->first);
+    note_dropped();
   }
-  step_.tables().put(AuxTable::kRefusedWork, kLastNumberRow, std::to_string(last_number_));
-  step_.tables().put(AuxTable::kRefusedWork, std::to_string(write.number), encode_fields(write));
-  kept_.add(std::move(write));
-  while (kept_.writes.size() > kRefusalsMax || kept_.bytes > kKeptRefusalBytes) {
-    dismiss(kept_.writes.begin());
-    if (!step_.counters().contains("refused_writes_dropped"))
-      step_.deliver(Alarm{"too many refused writes are kept, so the oldest are dropped"});
-    step_.count("refused_writes_dropped");
+  return number;
+}
+
+void RefusedWork::keep_lost(StoredWrite write) {
+  lost_.put(next_number(), std::move(write));
+  while (lost_.bytes() > side_table(AuxTable::kResendable).bytes) {
+    remove(lost_.all().begin()->first);
+    note_dropped();
   }
 }
 
-KeptRefusal RefusedWork::dismiss(const std::deque<KeptRefusal>::iterator& write) {
-  step_.tables().erase(AuxTable::kRefusedWork, std::to_string(write->number));
-  return kept_.take(write);
+void RefusedWork::note_dropped() {
+  if (!step_.counters().contains("refused_writes_dropped"))
+    step_.deliver(Alarm{"too many refused writes are kept, so the oldest are dropped"});
+  step_.count("refused_writes_dropped");
+}
+
+void RefusedWork::remove(std::uint64_t number) {
+  for (WriteTable* table : {&lost_, &refused_writes_})
+    if (table->all().contains(number)) (void)table->take(number);
+  if (const auto refusal = refusals_.extract(number)) {
+    refusal_bytes_ -= refusal_bytes(refusal.mapped());
+    step_.tables().erase(AuxTable::kRefusedWork, std::to_string(number));
+  }
+}
+
+std::vector<StoredWrite> RefusedWork::change_history(
+    const std::function<Revision(const Cursor&)>& shared) {
+  std::vector<StoredWrite> returned;
+  for (WriteTable* table : {&lost_, &refused_writes_}) {
+    for (auto next = table->all().begin(); next != table->all().end();) {
+      auto [number, write] = std::pair<std::uint64_t, StoredWrite>(*next++);
+      if (write.at.epoch && shared(write.at) == write.at.revision) {
+        returned.push_back(table->take(number));
+        continue;
+      }
+      std::optional<Mutation> mutation = write.mutation();
+      if (!mutation || write.obstacle != Obstacle::kNone) continue;
+      const Cursor base = newest_base(*mutation);
+      if (base.epoch == link_.epoch() && shared(base) == base.revision) continue;
+      write.obstacle = rebase(*mutation, {link_.epoch(), shared(base)});
+      if (shared(base) < base.revision && needs_predecessors(*mutation))
+        write.obstacle = Obstacle::kPositions;
+      write.set(*mutation);
+      table->put(number, std::move(write));
+    }
+  }
+  return returned;
+}
+
+// ---- commands ----------------------------------------------------------------------------------
+
+KeptRefusal RefusedWork::describe(std::uint64_t number) const {
+  const bool is_lost = lost_.all().contains(number);
+  const WriteTable::Writes& writes = (is_lost ? lost_ : refused_writes_).all();
+  const auto write = writes.find(number);
+  KeptRefusal shown = is_lost ? shown_loss(number, write->second) : refusals_.at(number);
+  shown.obstacle = to_text(write != writes.end() ? write->second.obstacle : Obstacle::kNotKept);
+  return shown;
+}
+
+std::vector<KeptRefusal> RefusedWork::list() const {
+  std::vector<KeptRefusal> all;
+  all.reserve(refusals_.size() + lost_.all().size());
+  for (const auto& [number, refusal] : refusals_) all.push_back(describe(number));
+  for (const auto& [number, write] : lost_.all()) all.push_back(describe(number));
+  std::ranges::sort(all, {}, &KeptRefusal::number);
+  return all;
 }
 
 bool RefusedWork::on_command(const Command& command) {
   const auto* call = get_if<RefusedCommand>(&command);
   if (call == nullptr) return false;
-  RefusedListed listed{call->request};
-  if (call->keep.seq) {
-    const auto write = std::ranges::find(recent_.writes, call->keep, [](const KeptRefusal& one) {
-      return OwnThrough{one.settled.incarnation, one.settled.seq};
-    });
-    if (write != recent_.writes.end()) {
-      keep(recent_.take(write));
-      listed.writes = {kept_.writes.back()};
-    }
-  } else if (call->dismiss != 0) {
-    const auto write = std::ranges::find(kept_.writes, call->dismiss, &KeptRefusal::number);
-    if (write != kept_.writes.end()) listed.writes = {dismiss(write)};
-  } else {
-    listed.writes = {kept_.writes.begin(), kept_.writes.end()};
-  }
-  if (listed.writes.empty() && (call->keep.seq || call->dismiss != 0))
-    step_.fail(call->request, {Code::kNotFound, "there is no such refused write"});
+  if (Result<std::vector<KeptRefusal>> writes = run(*call))
+    step_.deliver(RefusedListed{call->request, *std::move(writes)});
   else
-    step_.deliver(std::move(listed));
+    step_.fail(call->request, std::move(writes.error()));
   return true;
+}
+
+Result<std::vector<KeptRefusal>> RefusedWork::run(const RefusedCommand& call) {
+  const auto not_found = [] { return failed(Code::kNotFound, "there is no such refused write"); };
+  if (call.keep.seq) {
+    const auto refusal =
+        std::ranges::find(recent_, call.keep, [](const Recent& one) { return one.write.id; });
+    if (refusal == recent_.end()) return not_found();
+    recent_bytes_ -= refusal_bytes(refusal->shown);
+    const std::uint64_t number = keep(std::move(*refusal));
+    recent_.erase(refusal);
+    return std::vector{describe(number)};
+  }
+  const std::uint64_t named = call.resend.value_or(call.dismiss);
+  if (named != 0 && !refusals_.contains(named) && !lost_.all().contains(named)) return not_found();
+  if (!call.resend && named == 0) return list();
+  std::vector<KeptRefusal> affected;
+  if (!call.resend) {
+    affected.push_back(describe(named));
+    remove(named);
+    return affected;
+  }
+  if (Status allowed = link_.check_can_write(); !allowed) return std::unexpected(allowed.error());
+  for (WriteTable* table : {&lost_, &refused_writes_})
+    resend(
+        *table, [&](std::uint64_t number, const auto&) { return named == 0 || number == named; },
+        &affected);
+  if (named == 0 || !affected.empty()) return affected;
+  const std::string obstacle = describe(named).obstacle;
+  return failed(
+      Code::kRejected,
+      fmt::format("refused write {} cannot be sent again: {}; read the key and write it again",
+                  named, obstacle.empty() ? to_text(Obstacle::kPositions) : obstacle));
+}
+
+// ---- sending again -----------------------------------------------------------------------------
+
+void RefusedWork::resend_lost(const std::vector<ResendRange>& decisions) {
+  const auto is_decided = [&](std::uint64_t /*number*/, const StoredWrite& write) {
+    return std::ranges::any_of(decisions, [&](const ResendRange& range) {
+      return range.after < write.at.revision && write.at.revision <= range.through;
+    });
+  };
+  resend(lost_, is_decided, nullptr);
+}
+
+// The writes that different restores have lost did not see each other.
+void RefusedWork::resend(WriteTable& table,
+                         const std::function<bool(std::uint64_t, const StoredWrite&)>& chosen,
+                         std::vector<KeptRefusal>* sent) {
+  ResendBatch batch;
+  Epoch lost_in;
+  for (auto next = table.all().begin(); next != table.all().end();) {
+    const auto& [number, write] = *next++;
+    if (write.obstacle != Obstacle::kNone || !chosen(number, write)) continue;
+    if (std::exchange(lost_in, write.lost_in) != write.lost_in) submitter_.resend(batch.take());
+    std::optional<Mutation> mutation = write.mutation();
+    if (!mutation || !batch.add(*std::move(mutation), write.predecessors)) continue;
+    if (sent != nullptr) sent->push_back(describe(number));
+    remove(number);
+  }
+  submitter_.resend(batch.take());
 }
 
 }  // namespace waggle::agent_core

@@ -20,7 +20,6 @@
 namespace waggle::agent_core {
 namespace {
 
-constexpr std::size_t kAcknowledgedKept = 1'024;
 // A partial replica is stored only when its subscriptions are at one revision. Beyond this many
 // outbox rows that wait for that, it is brought there.
 constexpr std::size_t kUnstoredWritesMax = 1'024;
@@ -77,11 +76,7 @@ void Submitter::start() {
 void Submitter::on_welcome(const Welcome& welcome) {
   check_clock(welcome.wall_millis, link_.asked_at());
   // Without a state, no epoch shows a restore. The first state has all writes that were not lost.
-  if (!follower_.replica().holds_state()) {
-    outbox_.limit_decisions(welcome.head);
-    report_lost(
-        [&](const Acknowledged& one) { return one.at.revision > link_.end_of(one.at.epoch); });
-  }
+  if (!follower_.replica().holds_state()) outbox_.limit_decisions(welcome.head);
   sent_ = {};
   resend_millis_ = step_.options().resend_millis;
   answered_in_session_.clear();
@@ -300,16 +295,9 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   rebuilder_.repeat_if_overtaken(pending, outcome);
   report_partial_loss(settled.outcome);
   hand_back_if_needed(pending, settled);
-  if (outcome.code == Code::kCommitted && outcome.changed) {
-    // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
-    const Lineage& lineage = link_.welcome().lineage;
-    const auto made_in = std::ranges::find_if(
-        lineage, [&](const EpochEnd& end) { return outcome.revision <= end.last; });
-    const Epoch epoch = made_in == lineage.end() ? link_.epoch() : made_in->epoch;
-    remember({settled.incarnation, settled.seq, {epoch, outcome.revision}});
-    if (pending.mutation.fence && is_task_key(pending.mutation.entries.front().key.value()))
-      step_.notify(&Component::on_own_commit, outcome.revision);
-  }
+  if (outcome.code == Code::kCommitted && outcome.changed && pending.mutation.fence &&
+      is_task_key(pending.mutation.entries.front().key.value()))
+    step_.notify(&Component::on_own_commit, outcome.revision);
   if (outcome.code != Code::kCommitted && outcome.code != Code::kDuplicate)
     step_.count("writes_refused");
   // The coordinator forgets an earlier incarnation once heartbeats stop listing it. If its rows
@@ -446,7 +434,22 @@ void Submitter::abandon_incarnation(Incarnation incarnation, const Outcome& outc
   drop_reflected_writes();
 }
 
+// Refused work that is being sent again stays apart from the application's writes.
 void Submitter::renumber(const std::function<bool(const Pending&)>& chosen) {
+  std::vector<Incarnation> resends;
+  outbox_.for_each([&](const Pending& pending) {
+    if (pending.mutation.resends && !std::ranges::contains(resends, pending.mutation.incarnation))
+      resends.push_back(pending.mutation.incarnation);
+  });
+  for (const Incarnation incarnation : resends)
+    renumber_together([&](const Pending& pending) {
+      return pending.mutation.incarnation == incarnation && chosen(pending);
+    });
+  renumber_together(
+      [&](const Pending& pending) { return !pending.mutation.resends && chosen(pending); });
+}
+
+void Submitter::renumber_together(const std::function<bool(const Pending&)>& chosen) {
   std::vector<OwnThrough> moved;
   outbox_.for_each([&](const Pending& pending) {
     if (!pending.answered && chosen(pending))
@@ -463,11 +466,8 @@ void Submitter::renumber(const std::function<bool(const Pending&)>& chosen) {
   submit_wanted_ = true;
 }
 
-void Submitter::on_rolled_back(Revision head) {
+void Submitter::on_rolled_back(Revision /*head*/) {
   outbox_.forget_decisions(step_.rows());
-  report_lost([&](const Acknowledged& one) {
-    return one.at.epoch == link_.epoch() && one.at.revision > head;
-  });
 }
 
 // Writes that the new history contains keep their numbers, so that their outcomes are reported.
@@ -480,31 +480,26 @@ void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
              pending.mutation.seq <= through.seq;
     });
   });
-  report_lost(
-      [&](const Acknowledged& one) { return one.at.revision > link_.end_of(one.at.epoch); });
 }
 
-void Submitter::remember(const Acknowledged& write) {
-  acknowledged_.push_back(write);
-  if (acknowledged_.size() > kAcknowledgedKept) acknowledged_.pop_front();
-}
-
-void Submitter::report_lost(const std::function<bool(const Acknowledged&)>& is_lost) {
-  WritesLost lost;
-  std::erase_if(acknowledged_, [&](const Acknowledged& one) {
-    if (!is_lost(one)) return false;
-    if (one.seq) {
-      lost.writes.push_back({one.incarnation, one.seq});
-    } else {
-      lost.direct.push_back(one.at.revision);
-    }
-    return true;
-  });
-  if (lost.count() == 0) return;
-  lost.text = fmt::format(
-      "the coordinator's store was rolled back and lost {}{} acknowledged writes of this agent",
-      lost.count() == kAcknowledgedKept ? "at least " : "", lost.count());
-  step_.deliver(std::move(lost));
+void Submitter::resend(std::vector<Mutation> writes) {
+  if (writes.empty()) return;
+  const auto incarnation = step_.random().id<Incarnation>();
+  outbox_.begin(incarnation);
+  for (Mutation& write : writes) {
+    Context& context = write.context;
+    // It is a new write, which the coordinator must not take for a repetition of a forgotten one.
+    context.heard = std::max(follower_.replica().cursor().revision, link_.head());
+    if (context.own_through.size() == limits::kOwnThrough) context.own_through.pop_back();
+    if (outbox_.last()) context.own_through.push_back({incarnation, outbox_.last()});
+    const Pending& pending = outbox_.add(std::move(write), {}, true, step_.rows());
+    rebuilder_.note_added(pending);
+    step_.deliver(WriteQueued{{}, incarnation, pending.mutation.seq});
+  }
+  outbox_.begin(step_.random().id<Incarnation>());
+  step_.count("writes_resent", writes.size());
+  step_.require_sync();
+  submit_wanted_ = true;
 }
 
 // ---- the clock ---------------------------------------------------------------------------------

@@ -4,7 +4,6 @@
 // not answered, and reports each outcome.
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -40,7 +39,9 @@ class Submitter final : public Component {
   [[nodiscard]] Revision revision_needed(const SubmitResult& result) const;
   void handle(const SubmitResult& result);
   void handle(const UploadFailedCommand& failure);
-  void note_direct_commit(const Cursor& at) { remember({{}, {}, at}); }
+  // Queues refused work under an incarnation of its own, whatever the outbox's limits. Each of them
+  // knows those before it, and its ExpectMine counts them from 1.
+  void resend(std::vector<Mutation> writes);
   // The coordinator's clock showed `there` after `asked`.
   void check_clock(std::int64_t there, Instant asked);
   [[nodiscard]] Rebuilder& rebuilder() { return rebuilder_; }
@@ -63,11 +64,6 @@ class Submitter final : public Component {
     Outbox::Place resend_after;
     bool repeated = false;  // reported again since the resend; the timer then resends once more
   };
-  struct Acknowledged {
-    Incarnation incarnation;
-    Seq seq;  // 0 for a direct call
-    Cursor at;
-  };
 
   void probe_for_gap();
   void send_batch(const std::vector<Pending*>& batch, SendOrder order = SendOrder::kByKind);
@@ -81,8 +77,7 @@ class Submitter final : public Component {
   void on_progress();
   void abandon_incarnation(Incarnation incarnation, const Outcome& outcome);
   void renumber(const std::function<bool(const Pending&)>& chosen);
-  void remember(const Acknowledged& write);
-  void report_lost(const std::function<bool(const Acknowledged&)>& is_lost);
+  void renumber_together(const std::function<bool(const Pending&)>& chosen);
   void drop_reflected_writes();
   // These change the timestamps of the unanswered writes.
   void shift_timestamps(std::int64_t millis);
@@ -111,7 +106,6 @@ class Submitter final : public Component {
   bool rate_limited_ = false;
   std::optional<Reason> reported_delay_;
   std::map<Incarnation, Seq> answered_in_session_;  // the highest sequence numbers
-  std::deque<Acknowledged> acknowledged_;           // recent commits, which a restore may lose
 };
 
 }  // namespace waggle::agent_core

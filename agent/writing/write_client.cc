@@ -443,6 +443,7 @@ void WriteClient::on_state_loaded() {
   std::vector<OwnThrough> earlier;
   outbox_.for_each([&](Pending& pending) {
     Mutation& mutation = pending.mutation;
+    if (mutation.resends) return;
     if (!pending.answered && !pending.has_context) {
       pending.has_context = true;
       set_first_context(mutation, earlier);

@@ -557,7 +557,7 @@ class AgentProgram {
     executor_->runtime().inspect([&](const Agent& agent) {
       refused = agent.kept_refusals().size();
       if (refused == 0 || first_refusal_) return;
-      const Outcome& oldest = agent.kept_refusals().front().settled.outcome;
+      const Outcome oldest = agent.kept_refusals().front().settled.outcome;
       first_refusal_ = Error{oldest.code, oldest.text};
     });
     std::size_t given_up = on_change_ ? on_change_->stop() : 0;

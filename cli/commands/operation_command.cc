@@ -186,6 +186,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"node_embed", {.print = print_node_edit}},
       {"coordinator_status", {.run_text = print_status}},
       {"health", {.run_request = run_health}},
+      {"resend_lost", {.member = "text"}},
       {"compact", {.print = print_compaction}},
       {"clear", {.run = run_clear}},
       {"swarm_delete", {.run = run_swarm_delete}},

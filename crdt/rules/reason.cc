@@ -88,6 +88,10 @@ std::string_view to_text(Reason reason) {
       return "unknown_recipient";
     case Reason::kMailboxFull:
       return "mailbox_full";
+    case Reason::kExpired:
+      return "expired";
+    case Reason::kLost:
+      return "lost";
   }
   return "unrecognised";
 }

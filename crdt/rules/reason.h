@@ -53,8 +53,10 @@ enum class Reason : std::uint8_t {
   kNotSealed = 27,      // as the policy wants it
   kUnknownRecipient = 28,
   kMailboxFull = 29,
+  kExpired = 30,  // the write arrived after its expiry
+  kLost = 31,     // a restore has undone it; only agents give this reason
 };
-inline constexpr Reason kLastReason = Reason::kMailboxFull;
+inline constexpr Reason kLastReason = Reason::kLost;
 [[nodiscard]] std::string_view to_text(Reason reason);
 
 }  // namespace waggle

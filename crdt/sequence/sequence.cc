@@ -377,6 +377,25 @@ bool Sequence::existed_at(Revision revision) const {
       [&](const SequenceSpan& span) { return span.dot.revision <= revision.value(); });
 }
 
+std::optional<Revision> Sequence::first_change(
+    Revision after, const std::function<bool(const AgentId&, Incarnation)>& counts) const {
+  std::optional<Revision> first;
+  const auto note = [&](const SpanDot& one_end, const SpanDot& other_end) {
+    const auto [low, high] = std::minmax(one_end.revision, other_end.revision);
+    if (high <= after.value()) return;
+    const SequenceWriter& writer = tree_.writers()[one_end.writer];
+    const Revision at = std::max(Revision(low), after.next());
+    if (counts(writer.agent, writer.incarnation)) first = std::min(at, first.value_or(at));
+  };
+  tree_.for_each([&](const SequenceSpan& span, std::string_view) {
+    note(span.dot, span.dot_of(span.count - 1));
+    note(span.deletion, span.deletion_of(span.count - 1));
+    if (span.later)
+      for (const SpanDot& deletion : *span.later) note(deletion, deletion);
+  });
+  return first;
+}
+
 Revision Sequence::newest() const {
   return std::max(base_, Revision(tree_.sum().newest.revision));
 }

@@ -27,6 +27,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -84,6 +85,9 @@ class Sequence {
   [[nodiscard]] bool reaches(Revision seen) const { return seen >= base_; }
   // True if it had a unit at that revision, even one that has been deleted since.
   [[nodiscard]] bool existed_at(Revision revision) const;
+  // The first revision after `after` with a change by a writer that `counts`, if there is one.
+  [[nodiscard]] std::optional<Revision> first_change(
+      Revision after, const std::function<bool(const AgentId&, Incarnation)>& counts) const;
   // The greatest revision of a dot in it; base() when there is none.
   [[nodiscard]] Revision newest() const;
   // What was done up to `floor` loses its names. What authors who have seen the floor do later

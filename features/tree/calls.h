@@ -2,6 +2,8 @@
 
 // What an application can ask of a tree, and the checks that need no state.
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -37,7 +39,8 @@ struct Call {
   std::variant<NewNode, NodeUpdate, MoveNode, SoftDelete, HardDelete, Undelete, EmbedNodes, Listing,
                Search>
       action;
-  std::vector<Dependency> dependencies{};  // of an edit
+  std::vector<Dependency> dependencies{};        // of an edit
+  std::optional<std::int64_t> expires_millis{};  // likewise
 
   [[nodiscard]] bool is_edit() const {
     return !std::holds_alternative<Listing>(action) && !std::holds_alternative<Search>(action);

@@ -332,6 +332,8 @@ Result<Plan> plan_edit(const Index& index, const Call& call, Coverage coverage,
   Plan plan = planner.take();
   if (Status joined = conditional ? join_writes(plan, call) : Status(); !joined)
     return std::unexpected(std::move(joined.error()));
+  for (std::vector<Entry>& entries : plan.writes)
+    entries.front().expires_millis = call.expires_millis;
   return plan;
 }
 

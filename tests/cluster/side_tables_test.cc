@@ -36,6 +36,14 @@ std::string wall_time() {
   return out.take();
 }
 
+// A write that was committed at revision 1, and has put "value" to "secret".
+std::string stored_write() {
+  const std::string word(8, '\x01');
+  const std::string packed = "\x01" + word + "\x01\x00\x00\x01\x00\x06secret\x01\x05value"s;
+  return word + "\x01" + word + "\x01\x00"s + std::string(10, '\0') +
+         static_cast<char>(packed.size()) + packed;
+}
+
 // A valid row as a released version stores it. The tables that hold values have one of "secret".
 std::pair<std::string, std::string> sample_of(AuxTable table) {
   const std::string word(8, '\0');
@@ -77,6 +85,11 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
       return {"k", "\x01\x00\x00"s + word + "\x00"s + word + word};
     case AuxTable::kRefusedWork:
       return {"1", "\x01" + word + "\x01\x01\x00\x00\x00\x01k\x00\x00\x00"s};
+    case AuxTable::kResendable:
+    case AuxTable::kAcknowledged:
+      return {"1", stored_write()};
+    case AuxTable::kRestores:
+      return {"latest", "\x01\x02\x01\x02\x03"};
     case AuxTable::kReceivedVersions:
       return {"k", word + "\x01\x00"s};
     case AuxTable::kSignatures:
@@ -236,8 +249,12 @@ BOOST_AUTO_TEST_CASE(a_purge_erases_the_rows_that_hold_the_value) {
     const auto exists = [&] {
       if (table.has(SideTable::kOfAgent)) {
         AgentRun agent(row);
-        agent.run(BoundsBench::update(1, 2, {{Key("secret"), test::tombstone(2)}}));
-        return agent.stored.exists();
+        const auto purged = std::make_shared<Record>(*test::tombstone(2));
+        purged->metadata = {{kPurged, "true"}};
+        agent.run(BoundsBench::update(1, 2, {{Key("secret"), purged}}));
+        // A kept write stays as a row without its value.
+        return table.has(SideTable::kHoldsValues) ? agent.stored.row.value.contains("value")
+                                                  : agent.stored.exists();
       }
       CoordinatorRun coordinator(row);
       coordinator.run({Key("secret"), {}, DeleteOp{true}, {}});

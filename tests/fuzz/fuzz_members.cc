@@ -25,6 +25,14 @@ void try_input(const std::uint8_t* data, std::size_t size) {
     const std::string encoded = encode_fields(*write);
     WAGGLE_CHECK(encode_fields(decode_fields<KeptRefusal>(encoded).value()) == encoded);
   }
+  if (auto write = decode_fields<agent_core::StoredWrite>(input)) {
+    const std::string encoded = encode_fields(*write);
+    WAGGLE_CHECK(encode_fields(decode_fields<agent_core::StoredWrite>(encoded).value()) == encoded);
+    if (const std::optional<Mutation> mutation = write->mutation()) {
+      (void)write->purge(mutation->entries.front().key);
+      WAGGLE_CHECK(write->mutation().has_value());
+    }
+  }
   if (const auto version = decode_fields<agent_core::EarlierVersion>(input))
     WAGGLE_CHECK(decode_fields<agent_core::EarlierVersion>(encode_fields(*version)).value() ==
                  *version);
@@ -36,7 +44,13 @@ void try_input(const std::uint8_t* data, std::size_t size) {
 
 testing::Seeds seeds() {
   const coord::MemberState state{true, true, false, true, 30'000'000, 16'000};
+  Mutation mutation{Incarnation(1), Seq(2), {}, {}, {{Key("k"), {}, PutOp{{}, "value"}, {}}}};
+  mutation.entries.front().expires_millis = 5;
+  mutation.resends = {Epoch(3), Revision(4)};
+  agent_core::StoredWrite write;
+  write.set(mutation);
   return {
+      {"seed_stored_write", encode_fields(write)},
       {"seed_member", encode_fields(state)},
       {"seed_last_offer", encode_fields(coord::LastOffer{7, {1}, {2}, Revision(3), true, true})},
       {"seed_key", store_keys::aux({SwarmId("bees"), AuxTable::kMembers, "ada", {}})}};

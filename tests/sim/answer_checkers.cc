@@ -72,6 +72,7 @@ void OutcomeChecker::settled(const AgentSeen& agent, Application& application,
   if (answer.request && application.waiting.erase(answer.request) == 0)
     truth_.found("outcomes", fmt::format("{} is answered request {}, which does not wait ({})",
                                          agent.name, answer.request.value(), deed->id));
+  if (truth_.ledger.is_resent({agent.id, answer.incarnation, answer.seq})) return;
   if (deed->life == agent.life && answer.request != deed->request)
     truth_.found("outcomes",
                  fmt::format("{} is answered {} under another request", agent.name, deed->id));
@@ -255,8 +256,9 @@ void LostChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) 
     for (const OwnThrough& one : lost->writes) {
       if (truth_.ledger.is_tree_write({agent.id, one.incarnation, one.seq})) continue;
       const Deed* deed = truth_.ledger.of({agent.id, one.incarnation, one.seq});
-      if (deed == nullptr || !acknowledged_[agent.name].contains(deed->id)) {
-        truth_.found("lost", agent.name + " lost a write that was not acknowledged");
+      if (deed == nullptr || (!truth_.chronicle.ever_committed.contains(deed->id) &&
+                              !truth_.chronicle.ever_parked.contains(deed->id))) {
+        truth_.found("lost", agent.name + " lost a write that was never taken");
       } else if (present && truth_.history->committed_by({agent.id, one.incarnation, one.seq})) {
         truth_.found("lost", fmt::format("{} is told that {} was lost, and it is there", agent.name,
                                          deed->id));
@@ -267,9 +269,7 @@ void LostChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) 
   }
 }
 
-// The promise ends with the process: the next one does not remember what this one was told, so it
-// can't tell what of it a restore undid (docs/operate/backup.md, "Restore"). What no
-// restore undid is asked for all the same, by ever_acknowledged_.
+// A process can die before it tells. restore_test.cc checks what a later one knows.
 void LostChecker::on_stop(const AgentSeen& agent) {
   acknowledged_.erase(agent.name);
   told_lost_.erase(agent.name);

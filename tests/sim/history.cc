@@ -245,7 +245,9 @@ void History::take_outcome(const Writer& writer, const Outcome& outcome) {
                                writer.agent.value(), writer.seq.value()));
     return;
   }
-  if (outcome.code != Code::kCommitted && deed->repeated.contains(writer)) return;
+  if (outcome.code != Code::kCommitted &&
+      (deed->repeated.contains(writer) || ledger_->is_resent(writer)))
+    return;
   const std::optional<Revision> revision = committed(deed->id);
   if (outcome.code == Code::kCommitted && outcome.changed) {
     if (revision != outcome.revision)

@@ -36,6 +36,7 @@ void Ledger::stored(const AgentId& agent, const Mutation& mutation) {
   Deed* const deed = find(id);
   const Writer writer{agent, mutation.incarnation, mutation.seq};
   const bool is_new = by_writer_.insert_or_assign(writer, deed).second;
+  if (mutation.resends) resent_.insert(writer);
   if (deed == nullptr || deed->repeated.contains(writer)) return;
   if (is_new && deed->mutation && std::holds_alternative<PatchOp>(deed->entries.front().op))
     deed->repeated.insert({agent, deed->mutation->incarnation, deed->mutation->seq});

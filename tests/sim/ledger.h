@@ -60,6 +60,8 @@ class Ledger {
   [[nodiscard]] bool is_tree_write(const Writer& writer) const {
     return tree_writes_.contains(writer);
   }
+  // True for the repetition of a write that a restore has lost.
+  [[nodiscard]] bool is_resent(const Writer& writer) const { return resent_.contains(writer); }
   [[nodiscard]] Deed* find(const std::string& id);
   [[nodiscard]] std::map<std::string, Deed>& all() { return deeds_; }
   [[nodiscard]] const std::vector<Deed*>& of_agent(const AgentId& agent) {
@@ -71,6 +73,7 @@ class Ledger {
   std::map<Writer, Deed*> by_writer_;
   std::map<AgentId, std::vector<Deed*>> by_agent_;
   std::set<Writer> tree_writes_;
+  std::set<Writer> resent_;
 };
 
 }  // namespace waggle::sim

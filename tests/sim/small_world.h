@@ -15,6 +15,7 @@
 #include "coordinator/coordinator.h"
 #include "protocol/compressed_frame.h"
 #include "protocol/messages/session.h"
+#include "protocol/revision_bump.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/network.h"
 
@@ -74,6 +75,19 @@ class SmallWorld {
     coordinator_ = core.get();
     machine.start(std::move(core));
     network_.coordinator_came_up();
+  }
+
+  // Starts the coordinator from a snapshot.
+  void restore(const RowTable& backup) {
+    machines_[kDevices].stop(false);
+    CoordinatorState state = backup.load_coordinator().value();
+    begin_epoch(state.store, state.swarms, random_.id<Epoch>());
+    bump_revisions(state.store, state.swarms, kWallStart + timeline_.now());
+    Batch batch{{state.store}, true};
+    batch.rows.append_range(state.swarms);
+    store().replace(backup);
+    store().write(std::move(batch));
+    restart_coordinator();
   }
 
   void restart(std::size_t n) {
