@@ -62,6 +62,8 @@ class CallScheduler {
   void note_received(ReceivedCommand command);
   // Rounds and direct calls wait for these writes of an earlier process.
   void set_recovered_writes(std::size_t count);
+  // Refused work that the core sends again counts among them.
+  void add_recovered_write() { set_recovered_writes(recovered_writes_ + 1); }
   void on_recovered_write_settled();
 
   // Empty while the agent is connected.

@@ -225,8 +225,8 @@ void replace_task_id(Json& arguments) {
 
 bool is_condition(const Operation& operation, std::string_view name) {
   static const std::set<std::string_view> kNames = {
-      "base",       "clock", "depends_on", "dry_run", "expected_version", "field", "keys",
-      "min_offers", "of",    "prefix",     "token"};
+      "base",  "clock", "depends_on", "dry_run", "expected_version", "expires",
+      "field", "keys",  "min_offers", "of",      "prefix",           "token"};
   // The options of a bulk operation are its filters.
   return operation.effect != Effect::kRead && (name.starts_with("if_") || kNames.contains(name) ||
                                                std::string_view(operation.name).ends_with("_all"));

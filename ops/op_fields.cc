@@ -96,6 +96,13 @@ Result<Register> register_of(const Json& object) {
   return Register{ContentType::kJson, value->canonical()};
 }
 
+Status read_expiry(const Arguments& arguments, std::optional<std::int64_t>& millis) {
+  if (!arguments.has("expires")) return {};
+  if (arguments.millis("expires") == 0) return wrong(R"("expires" must be at least 1ms)");
+  millis = std::min(arguments.millis("expires"), millis.value_or(INT64_MAX));
+  return {};
+}
+
 Status add_dependencies(const Arguments& arguments, std::vector<Dependency>& dependencies) {
   const Json* const given = arguments.find("depends_on");
   if (given == nullptr) return {};

@@ -27,6 +27,8 @@ namespace waggle::cli {
 // A string without a type is text, every other value JSON, which is put into canonical form.
 [[nodiscard]] Result<Register> register_of(const Json& object);
 
+// Reads the argument "expires" of a write. Does nothing if it is absent.
+[[nodiscard]] Status read_expiry(const Arguments& arguments, std::optional<std::int64_t>& millis);
 // Reads the argument "depends_on" of a write. Does nothing if it is absent.
 [[nodiscard]] Status add_dependencies(const Arguments& arguments,
                                       std::vector<Dependency>& dependencies);

@@ -183,6 +183,8 @@ void AgentDesk::schedule(const Delivery& delivery) {
   if (const RequestId request = ended_by(delivery)) {
     scheduler_.finish(request);
     if (request == pause_) pause_ = {};
+  } else if (const auto* queued = get_if<WriteQueued>(&delivery)) {
+    if (!queued->request && queued->seq) scheduler_.add_recovered_write();
   } else if (holds_alternative<WriteSettled>(delivery)) {
     scheduler_.on_recovered_write_settled();
   } else if (const auto* link = get_if<LinkChanged>(&delivery)) {

@@ -30,6 +30,15 @@ Result<std::vector<Entry>> entries_made(
   return failed(static_cast<Code>(group.error().code), group.error().text);
 }
 
+std::vector<KeptWrite> kept_writes(const RefusedListed& listed) {
+  std::vector<KeptWrite> writes;
+  for (const KeptRefusal& write : listed.writes) {
+    writes.push_back({write.number, {}, to_result(write.settled.outcome), write.obstacle});
+    for (const auto& [key, verb] : write.operations) writes.back().keys.push_back(key.value());
+  }
+  return writes;
+}
+
 }  // namespace
 
 Result<WriteCommand> SwarmAgent::Parts::prepare_write(const WriteGroup& group) {
@@ -189,15 +198,14 @@ Expected<void> SwarmAgent::wait_stored(std::chrono::milliseconds timeout) {
 
 Expected<std::vector<KeptWrite>> SwarmAgent::refused_writes() {
   return parts_->ask_for<RefusedListed>(RefusedCommand{}, "refused_writes()")
-      .transform([](const RefusedListed& listed) {
-        std::vector<KeptWrite> writes;
-        for (const KeptRefusal& write : listed.writes) {
-          writes.push_back({write.number, {}, to_result(write.settled.outcome)});
-          for (const auto& [key, verb] : write.operations)
-            writes.back().keys.push_back(key.value());
-        }
-        return writes;
-      });
+      .transform(kept_writes);
+}
+
+Expected<std::vector<KeptWrite>> SwarmAgent::resend_refused(std::optional<std::uint64_t> number) {
+  // Number 0 would send all.
+  const RefusedCommand command{.request = {},
+                               .resend = number == 0U ? UINT64_MAX : number.value_or(0)};
+  return parts_->ask_for<RefusedListed>(command, "resend_refused()").transform(kept_writes);
 }
 
 Expected<void> SwarmAgent::dismiss_refused(std::uint64_t number) {

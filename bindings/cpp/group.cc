@@ -300,6 +300,11 @@ WriteGroup& WriteGroup::ttl(std::chrono::milliseconds time) {
     entry->metadata[std::string(kTtlMetadata)] = std::to_string(time.count());
   return *this;
 }
+WriteGroup& WriteGroup::expires(std::chrono::milliseconds time) {
+  if (time.count() <= 0) parts_->misused("expires() must be at least 1 ms");
+  if (Entry* entry = entry_before(*parts_, "expires()")) entry->expires_millis = time.count();
+  return *this;
+}
 WriteGroup& WriteGroup::detach() {
   return metadata(kDetachMetadata, kDetachWanted);
 }

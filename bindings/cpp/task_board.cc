@@ -234,7 +234,10 @@ Expected<std::string> TaskBoard::add(const TaskDraft& task) {
   Result<std::string> document = document_of(task);
   if (!document) return failure_of(document);
   if (Result<Task> read = read_task(id, *document); !read) return failure_of(read);
-  if (const Expected<void> written = put(id, *document); !written)
+  WriteGroup write;
+  write.put_json(key_of(id), *document);
+  if (task.expires.count() != 0) write.expires(task.expires);
+  if (const Expected<WriteResult> written = agent_.commit(write, kTaskTimeout); !written)
     return std::unexpected(still_on_its_way(written.error(), id));
   return id;
 }

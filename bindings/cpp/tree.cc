@@ -16,7 +16,14 @@ NodeTree NodeTree::depends_on(std::string key, std::uint64_t version) const {
   return conditional;
 }
 
+NodeTree NodeTree::expires(std::chrono::milliseconds time) const {
+  NodeTree expiring = *this;
+  expiring.expires_millis_ = time.count();
+  return expiring;
+}
+
 Expected<WriteTicket> NodeTree::edit(tree::Call call) {
+  call.expires_millis = expires_millis_;
   for (const auto& [key, version] : dependencies_)
     call.dependencies.push_back({Key(key), Revision(version)});
   return agent_.edit_tree(std::move(call));

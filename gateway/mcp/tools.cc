@@ -68,7 +68,7 @@ Tool advanced_tool(const std::vector<Tool>& others) {
   std::set<std::string_view> omitted{"unwatch",          "leave",         "subscribe",
                                      "unsubscribe",      "subscriptions", "presence_unwatch",
                                      "realtime_unwatch", "stop_waiting",  "refused_list",
-                                     "refused_dismiss",  "refused_keep"};
+                                     "refused_dismiss",  "refused_keep",  "refused_resend"};
   for (const Tool& other : others)
     for (const Operation* action : other.actions) omitted.insert(action->name);
   Tool tool{

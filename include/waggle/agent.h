@@ -145,11 +145,13 @@ struct SettledWrite {
   WriteTicket ticket;  // number 0: written by an earlier process with the same `data`
   WriteResult result;
 };
-// A refused write whose outcome nobody received. `result.returned` has what it wrote.
+// A refused write whose outcome nobody received, or with the reason "lost" one that a restore has
+// undone. `result.returned` has what it wrote.
 struct KeptWrite {
   std::uint64_t number = 0;
   std::vector<std::string> keys;
   WriteResult result;
+  std::string cannot_resend = {};  // why, if it cannot be sent again
 };
 struct OfferSettlement {
   std::string key;
@@ -479,6 +481,10 @@ class SwarmAgent {
   [[nodiscard]] Expected<std::vector<KeptWrite>> refused_writes();
   // Fails with kNotFound if no such write is kept.
   Expected<void> dismiss_refused(std::uint64_t number);
+  // Moves that write to the outbox, or without a number all that can be sent again, and returns
+  // them. Each keeps its base and time, and is kept again if it is refused. flush() waits for them.
+  // Failures: kNotFound; kRejected if the named write cannot be sent again.
+  Expected<std::vector<KeptWrite>> resend_refused(std::optional<std::uint64_t> number = {});
 
   // ---- the link
   // Pulls what is missing now, whatever the broadcast says.

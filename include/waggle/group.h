@@ -109,6 +109,9 @@ class WriteGroup {
   // Deletes the key of the preceding entry after this time. A later put replaces or removes the
   // time to live, and a change of a part keeps it.
   WriteGroup& ttl(std::chrono::milliseconds time);
+  // The group is refused with the reason "expired" unless it reaches the coordinator within this
+  // time of being written. Call it after a write.
+  WriteGroup& expires(std::chrono::milliseconds time);
   // Keeps the value of the preceding put on the coordinator's disk only. Agents fetch it when they
   // read it, and changes carry its stub.
   WriteGroup& detach();

@@ -42,6 +42,8 @@ struct TaskDraft {
   std::string traceparent = {};  // W3C trace context for the worker
   bool always = false;           // also runs if a task in `after` did not succeed
   std::string rate = {};         // most starts in its group, such as "60/m"
+  // No attempt starts later than this after add(), and the task is then dead. 0: never.
+  std::chrono::milliseconds expires{0};
 };
 
 struct TaskChange {

@@ -12,8 +12,10 @@
 // Reads use the replica, and cannot be made from a callback. A new agent has no replica until
 // SwarmAgent::wait_attached() succeeds.
 
+#include <chrono>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,6 +33,8 @@ class NodeTree {
   // Returns a copy whose edits commit only if that key has this version, where 0 means absent. Such
   // an edit is atomic, and reads include it only once it has committed.
   [[nodiscard]] NodeTree depends_on(std::string key, std::uint64_t version) const;
+  // Returns a copy whose edits expire like a WriteGroup.
+  [[nodiscard]] NodeTree expires(std::chrono::milliseconds time) const;
 
   Expected<WriteTicket> create(tree::NewNode node);
   Expected<WriteTicket> update(tree::NodeUpdate change);
@@ -55,6 +59,7 @@ class NodeTree {
   SwarmAgent& agent_;
   std::string name_;
   std::map<std::string, std::uint64_t> dependencies_;
+  std::optional<std::int64_t> expires_millis_;
 };
 
 }  // namespace waggle

@@ -190,6 +190,7 @@ void report_to(RequestTable& requests, const RefusedListed& listed) {
     Json& one = writes.emplace_back(Json::object({{"number", write.number}}));
     one.set("operations", std::move(operations)).add_all(settled_json({}, write.settled));
     for (const char* name : {"event", "earlier", "level", "committed"}) one.erase(name);
+    if (!write.obstacle.empty()) one.set("cannot_resend", write.obstacle);
   }
   requests.reply(
       listed.request,
@@ -248,6 +249,7 @@ void DeliveryReporter::report(const Delivery& delivery) {
 }
 
 void DeliveryReporter::on(const WriteQueued& queued) {
+  if (!queued.request && queued.seq) scheduler_.add_recovered_write();
   OpenRequest* const request = requests_.find(queued.request);
   if (request == nullptr) return;
   // Finished work is worth waiting for as long as its claim can last.

@@ -16,6 +16,7 @@
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
 #include "ops/table/rows.h"
+#include "protocol/keyspace.h"
 #include "protocol/mail_keys.h"
 #include "protocol/messages/session.h"
 #include "protocol/request_metadata.h"
@@ -159,6 +160,10 @@ Result<Reply> call_swarm_delete(ClientExecutor& executor, const Request& request
   return Reply{Json::object({{"swarm", executor.options().swarm}, {"deleted_keys", done->keys}})};
 }
 
+Result<Reply> call_resend_lost(ClientExecutor& executor, const Request& /*request*/) {
+  return executor.commit({{Key(kResendLostKey), {}, FlagOp{}, {}}});
+}
+
 }  // namespace
 
 std::vector<Operation> admin_rows() {
@@ -189,6 +194,15 @@ std::vector<Operation> admin_rows() {
        .size_limit = "limit",
        .lists_agents = true,
        .paged_by_offset = true},
+      {.name = "resend_lost",
+       .command = "agent resend",
+       .summary = "Have all agents send again the writes that the last restore has lost",
+       .effect = Effect::kAdmin,
+       .cli_help =
+           "Connected agents do so within a heartbeat, and the others when they return. Only\n"
+           "agents with a data directory have kept their writes. Repeating it sends nothing twice.",
+       .call = call_resend_lost,
+       .touches = touches::nothing},
       {.name = "compact",
        .command = "compact",
        .summary = "Discard old tombstones, and give back the disk space of deleted data",

@@ -19,7 +19,7 @@ Result<Json> draft_document(Arguments& arguments, const std::string& kind,
                              arguments.has(kind) ? ", but not both" : ""));
   if (const Json* whole = arguments.find(kind)) {
     for (const auto& [name, value] : arguments.json().members())
-      if (name != kind && name != id && name != "metadata")
+      if (name != kind && name != id && name != "metadata" && name != "expires")
         return wrong(
             fmt::format(R"("{}" cannot be used with "{}"; set it in the document)", name, kind));
     return *whole;

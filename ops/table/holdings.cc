@@ -48,7 +48,8 @@ constexpr std::array kHoldings{
                 "agent_history conflict_page task_page task_links task_attempts claim_page "
                 "proposal_page round_list round_show presence_spaces key_page key_history "
                 "tree_page node_page receipt_page receipt_show subscriptions tree_list delta "
-                "status refused_list refused_dismiss refused_keep watch unwatch stop_waiting leave "
+                "status refused_list refused_dismiss refused_resend refused_keep resend_lost "
+                "watch unwatch stop_waiting leave "
                 "coordinator_status health agent_list compact clear swarm_delete"},
 };
 

@@ -55,6 +55,10 @@ namespace waggle::cli {
   return {"depends_on", ParameterType::kNumberMap, "--depends-on KEY=VERSION",
           "Write only if these keys have these versions; 0 means absent"};
 }
+[[nodiscard]] inline Parameter expires_parameter() {
+  return {"expires", ParameterType::kDuration, "--expires TIME",
+          "Refuse the write unless it arrives within this time"};
+}
 // A command takes the default from WAGGLE_AGENT.
 [[nodiscard]] inline Parameter acting_parameter() {
   return {"agent", ParameterType::kString, "--as NAME", "Act as this agent"};

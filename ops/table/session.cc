@@ -39,6 +39,14 @@ Status build_refused(Request& request) {
   return {};
 }
 
+Status build_refused_resend(Request& request) {
+  const Arguments& arguments = request.arguments;
+  if (arguments.has("number") == arguments.flag("all"))
+    return wrong(R"(give either "number" or "all")");
+  request.command = RefusedCommand{.request = {}, .resend = arguments.natural("number")};
+  return {};
+}
+
 }  // namespace
 
 std::vector<Operation> session_rows() {
@@ -52,7 +60,8 @@ std::vector<Operation> session_rows() {
        .needs_agent = true,
        .build = build_plain<StatusCommand>},
       {.name = "refused_list",
-       .summary = "List the refused writes that no caller has received",
+       .summary =
+           "List the refused writes that no caller has received, and those lost in a restore",
        .needs_agent = true,
        .build = build_refused},
       {.name = "refused_dismiss",
@@ -62,6 +71,14 @@ std::vector<Operation> session_rows() {
            {Parameter{"number", ParameterType::kPositive, "", "Its number in the list"}.required()},
        .example = R"({"number":1})",
        .build = build_refused},
+      {.name = "refused_resend",
+       .summary = "Move writes from that list to the outbox, with their original base and time",
+       .effect = Effect::kWrite,
+       .needs_agent = true,
+       .parameters = {{"number", ParameterType::kPositive, "", "Only this one"},
+                      {"all", ParameterType::kFlag, "", "All that can be sent again"}},
+       .example = R"({"all":true})",
+       .build = build_refused_resend},
       {.name = "refused_keep",
        .summary = "Add a write that was just refused to that list, because its caller is gone",
        .needs_agent = true,

@@ -62,7 +62,8 @@ Status build_task_add(Request& request) {
   const std::string text = task->canonical();
   if (const auto valid = read_task(arguments.text("task_id"), text); !valid)
     return std::unexpected(valid.error());
-  return set_task_write(request, PutOp{ContentType::kJson, text});
+  if (Status valid = set_task_write(request, PutOp{ContentType::kJson, text}); !valid) return valid;
+  return read_expiry(arguments, get_as<WriteCommand>(*request.command).entries[0].expires_millis);
 }
 
 Status build_task_claim(Request& request) {
@@ -352,7 +353,8 @@ std::vector<Operation> task_rows() {
             {"concurrency", kPositive, "--concurrency N", "Tasks of the group that run at once"},
             {"traceparent", kString, "--traceparent TEXT", "W3C trace context for the worker"},
             metadata_parameter(),
-            {"rate", kString, "--rate N/TIME", "Most starts in the group per time, such as 60/m"}},
+            {"rate", kString, "--rate N/TIME", "Most starts in the group per time, such as 60/m"},
+            {"expires", kDuration, "--expires TIME", "Start no attempt later than this from now"}},
        .example = R"({"title":"count the words","needs":["python"]})",
        .cli_example = "'count the words' --needs python --after fetch",
        .cli_help = "Prints the task id. --file - reads standard input.",

@@ -19,6 +19,7 @@ namespace {
 Status set_tree_command(Request& request, decltype(tree::Call::action) action) {
   tree::Call call{request.arguments.text("tree"), std::move(action)};
   if (Status added = add_dependencies(request.arguments, call.dependencies); !added) return added;
+  if (Status read = read_expiry(request.arguments, call.expires_millis); !read) return read;
   if (Status valid = tree::check_call(call); !valid) return valid;
   const bool is_edit = call.is_edit();
   request.command = TreeCommand{{},
@@ -285,6 +286,7 @@ std::vector<Operation> tree_rows() {
     row.effect = Effect::kWrite;
     row.parameters.push_back(token_parameter());
     row.parameters.push_back(dependencies_parameter());
+    row.parameters.push_back(expires_parameter());
     row.call = call_tree;
     rows.push_back(std::move(row));
   }

@@ -49,12 +49,14 @@ Result<Entry> make_entry(const Arguments& arguments, Op op) {
   }
   if (Status added = add_dependencies(arguments, entry.dependencies); !added)
     return std::unexpected(added.error());
+  if (Status read = read_expiry(arguments, entry.expires_millis); !read)
+    return std::unexpected(read.error());
   return entry;
 }
 
 Status set_ephemeral(Request& request, Entry entry) {
   for (const char* name : {"beside", "field", "base", "if_version", "if_absent", "if_mine",
-                           "if_unchanged", "depends_on", "token", "detach", "stub"})
+                           "if_unchanged", "depends_on", "token", "detach", "stub", "expires"})
     if (request.arguments.has(name))
       return wrong(
           fmt::format(R"("{}" cannot be used with "ephemeral": the last write always wins)", name));
@@ -129,7 +131,8 @@ std::vector<Parameter> keyed(std::vector<Parameter> own) {
                "Write only if the current value is this agent's write with this seq"},
               {"if_unchanged", kFlag, "",
                "Write only if nobody else changed the key since the writer saw it"},
-              dependencies_parameter()});
+              dependencies_parameter(),
+              expires_parameter()});
   return own;
 }
 

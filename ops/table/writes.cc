@@ -115,6 +115,8 @@ Status build_group(Request& request) {
   if (Status added = add_dependencies(request.arguments, write.entries.front().dependencies);
       !added)
     return added;
+  if (Status read = read_expiry(request.arguments, write.entries.front().expires_millis); !read)
+    return read;
   request.command = std::move(write);
   return {};
 }
@@ -265,7 +267,7 @@ std::vector<Operation> write_rows() {
        .summary = "Commit several writes atomically",
        .parameters = {Parameter{"entries", kWrites, "", "Write operations, each on a different key"}
                           .required(),
-                      token_parameter(), dependencies_parameter()},
+                      token_parameter(), dependencies_parameter(), expires_parameter()},
        .example = R"({"entries":[{"op":"put","key":"a","value":1},{"op":"incr","key":"b"}]})",
        .build = build_group},
   };

@@ -69,6 +69,36 @@ BOOST_AUTO_TEST_CASE(a_refused_write_of_an_earlier_process_is_a_warning) {
   BOOST_TEST(take(ada->refused_writes()).empty());
 }
 
+BOOST_AUTO_TEST_CASE(refused_writes_can_be_sent_again_and_keep_their_expiry) {
+  const TempDirectory scratch;
+  const auto hive = serve();
+  AgentConfig config = member(*hive, "ada");
+  config.data = scratch.file("ada");
+  AgentConfig offline = config;
+  offline.drain_timeout = {};
+  offline.coordinator = "ipc://" + scratch.file("nobody");
+  {
+    const auto ada = take(SwarmAgent::open(offline));
+    take(ada->write(WriteGroup().put("plan", "mine").depends_on("lock", 0)));
+    take(ada->write(WriteGroup().put("late", "v").expires(std::chrono::milliseconds(1))));
+  }
+  take(hive->put_state("bees", "lock", "held"));
+  AgentEvents events;
+  events.on_warning = [](const std::string&) {};
+  const auto ada = join(config, events);
+  BOOST_TEST(eventually([&] { return take(ada->refused_writes()).size() == 2; }));
+
+  take(hive->clear_state("bees", "lock"));
+  BOOST_TEST(take(ada->resend_refused()).size() == 2U);
+  BOOST_TEST(!ada->flush(kPatience).has_value());
+  BOOST_TEST(take(hive->get_state("bees", "plan")).bytes == "mine");
+  const std::vector<KeptWrite> kept = take(ada->refused_writes());
+  BOOST_TEST_REQUIRE(kept.size() == 1U);
+  BOOST_TEST(kept.back().result.reason == "expired");
+  BOOST_TEST(!take(hive->get_state("bees", "late")).exists);
+  BOOST_TEST(!ada->resend_refused(kept.back().number + 1).has_value());
+}
+
 BOOST_AUTO_TEST_CASE(leaving_fails_if_the_directory_with_unsent_writes_is_gone) {
   const TempDirectory scratch;
   const auto ada = take(SwarmAgent::open({.coordinator = "ipc://" + scratch.file("nobody"),

@@ -56,32 +56,34 @@ class Operations(ABC, Generic[R]):
         detach: bool | None = None, stub: str | None = None, ephemeral: bool | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Write a value."""
-        return self._call("put", locals(), "ttl")
+        return self._call("put", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def patch(
         self, key: str, patch: Any, *, field: str | Sequence[str] | None = None,
         token: int | None = None, base: int | None = None, if_version: int | None = None,
         if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Change part of a JSON document."""
-        return self._call("patch", locals(), "ttl")
+        return self._call("patch", locals(), "expires", "ttl")
 
     @returns(replies.PutReply)
     def delete(
         self, key: str, *, ephemeral: bool | None = None, field: str | Sequence[str] | None = None,
         token: int | None = None, base: int | None = None, if_version: int | None = None,
         if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Delete a key."""
-        return self._call("delete", locals())
+        return self._call("delete", locals(), "expires")
 
     @returns(replies.DeletePrefixReply)
     def delete_prefix(
@@ -96,22 +98,22 @@ class Operations(ABC, Generic[R]):
         type: Literal["text", "json", "bytes"] | None = None, token: int | None = None,
         base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
         if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        expires: Duration | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Write a field of a map."""
-        return self._call("setfield", locals(), "ttl")
+        return self._call("setfield", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def rmfield(
         self, key: str, field: str | Sequence[str], *, type: str | None = None,
         token: int | None = None, base: int | None = None, if_version: int | None = None,
         if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Remove a field of a map."""
-        return self._call("rmfield", locals(), "ttl")
+        return self._call("rmfield", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def incr(
@@ -121,65 +123,66 @@ class Operations(ABC, Generic[R]):
         ] | None = None, field: str | Sequence[str] | None = None, token: int | None = None,
         base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
         if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        expires: Duration | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Add to a counter."""
-        return self._call("incr", locals(), "ttl")
+        return self._call("incr", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def reset(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
         base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
         if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        expires: Duration | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Reset a resettable counter, keeping concurrent increments."""
-        return self._call("reset", locals(), "ttl")
+        return self._call("reset", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def reserve(
         self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
         token: int | None = None, base: int | None = None, if_version: int | None = None,
         if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Reserve units of a bounded counter for this agent."""
-        return self._call("reserve", locals(), "ttl")
+        return self._call("reserve", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def release(
         self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
         token: int | None = None, base: int | None = None, if_version: int | None = None,
         if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Return reserved units to a bounded counter."""
-        return self._call("release", locals(), "ttl")
+        return self._call("release", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def handover(
         self, key: str, amount: float | Decimal, to: str, *,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Transfer reserved units to another agent."""
-        return self._call("handover", locals(), "ttl")
+        return self._call("handover", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def reclaim(
         self, key: str, amount: float | Decimal, from_: str, *,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Free the units that another agent has reserved in a bounded counter."""
-        return self._call("reclaim", locals(), "ttl")
+        return self._call("reclaim", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def add(
@@ -187,11 +190,12 @@ class Operations(ABC, Generic[R]):
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Add elements to a set."""
-        return self._call("add", locals(), "ttl")
+        return self._call("add", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def remove(
@@ -199,11 +203,11 @@ class Operations(ABC, Generic[R]):
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Remove elements from a set."""
-        return self._call("remove", locals(), "ttl")
+        return self._call("remove", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def max(
@@ -211,11 +215,12 @@ class Operations(ABC, Generic[R]):
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Keep the highest value written."""
-        return self._call("max", locals(), "ttl")
+        return self._call("max", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def min(
@@ -223,44 +228,47 @@ class Operations(ABC, Generic[R]):
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Keep the lowest value written."""
-        return self._call("min", locals(), "ttl")
+        return self._call("min", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def once(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
         base: int | None = None, if_version: int | None = None, if_mine: int | None = None,
         if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        expires: Duration | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Set a flag permanently."""
-        return self._call("once", locals(), "ttl")
+        return self._call("once", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def on(
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Turn a flag on."""
-        return self._call("on", locals(), "ttl")
+        return self._call("on", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def off(
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Turn a flag off."""
-        return self._call("off", locals(), "ttl")
+        return self._call("off", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def insert(
@@ -269,11 +277,12 @@ class Operations(ABC, Generic[R]):
         as_of: str | int | None = None, field: str | Sequence[str] | None = None,
         token: int | None = None, base: int | None = None, if_version: int | None = None,
         if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Insert into a text or a list."""
-        return self._call("insert", locals(), "ttl")
+        return self._call("insert", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def erase(
@@ -281,11 +290,11 @@ class Operations(ABC, Generic[R]):
         type: Literal["shared-text", "list"] | None = None, as_of: str | int | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Erase part of a text or a list."""
-        return self._call("erase", locals(), "ttl")
+        return self._call("erase", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def append(
@@ -293,19 +302,20 @@ class Operations(ABC, Generic[R]):
         elements: Sequence[object] | Mapping[str, Any] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None, base: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Append to a text or a list."""
-        return self._call("append", locals(), "ttl")
+        return self._call("append", locals(), "expires", "ttl")
 
     @returns(replies.WriteReply)
     def group(
         self, entries: Sequence[Mapping[str, Any]], *, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Commit several writes atomically."""
-        return self._call("group", locals())
+        return self._call("group", locals(), "expires")
 
     @returns(replies.LogReply)
     def log(
@@ -495,9 +505,10 @@ class Operations(ABC, Generic[R]):
         deadline: Duration | None = None, not_before: datetime | Duration | None = None,
         group: str | None = None, concurrency: int | None = None, traceparent: str | None = None,
         metadata: Mapping[str, str] | None = None, rate: str | None = None,
+        expires: Duration | None = None,
     ) -> R:
         """Add a task to the queue."""
-        return self._call("task_add", locals(), "backoff", "deadline")
+        return self._call("task_add", locals(), "backoff", "deadline", "expires")
 
     @returns(replies.TaskGrantReply)
     def task_claim(
@@ -1139,62 +1150,63 @@ class Operations(ABC, Generic[R]):
         after: str | None = None, content: str | None = None, type: str | None = None,
         metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
         token: int | None = None, depends_on: Mapping[str, float] | None = None,
+        expires: Duration | None = None,
     ) -> R:
         """Create a node."""
-        return self._call("node_create", locals())
+        return self._call("node_create", locals(), "expires")
 
     @returns(replies.WriteReply)
     def node_update(
         self, tree: str, node: str, *, content: str | None = None, type: str | None = None,
         metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
         threshold: float | None = None, base: str | None = None, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Change a node's content, type, metadata or embedding."""
-        return self._call("node_update", locals())
+        return self._call("node_update", locals(), "expires")
 
     @returns(replies.WriteReply)
     def node_move(
         self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
         after: str | None = None, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Move a node with its descendants."""
-        return self._call("node_move", locals())
+        return self._call("node_move", locals(), "expires")
 
     @returns(replies.WriteReply)
     def node_metadata(
         self, tree: str, node: str, metadata: Any, *, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Change fields of a node's metadata."""
-        return self._call("node_metadata", locals())
+        return self._call("node_metadata", locals(), "expires")
 
     @returns(replies.WriteReply)
     def node_delete(
         self, tree: str, node: str, *, hard: bool | None = None, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Delete a node with its descendants."""
-        return self._call("node_delete", locals())
+        return self._call("node_delete", locals(), "expires")
 
     @returns(replies.WriteReply)
     def node_undelete(
         self, tree: str, node: str, *, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Restore a soft-deleted node."""
-        return self._call("node_undelete", locals())
+        return self._call("node_undelete", locals(), "expires")
 
     @returns(replies.WriteReply)
     def node_embed(
         self, tree: str, *, node: str | None = None, embedding: Sequence[float] | None = None,
         embeddings: Mapping[str, Any] | None = None, model: str | None = None,
         threshold: float | None = None, token: int | None = None,
-        depends_on: Mapping[str, float] | None = None,
+        depends_on: Mapping[str, float] | None = None, expires: Duration | None = None,
     ) -> R:
         """Set the embeddings of one or more nodes."""
-        return self._call("node_embed", locals())
+        return self._call("node_embed", locals(), "expires")
 
     @returns(replies.DeltaReply)
     def delta(
@@ -1214,7 +1226,7 @@ class Operations(ABC, Generic[R]):
     def refused_list(
         self,
     ) -> R:
-        """List the refused writes that no caller has received."""
+        """List the refused writes that no caller has received, and those lost in a restore."""
         return self._call("refused_list", locals())
 
     @returns(replies.RefusedReply)
@@ -1223,6 +1235,13 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Remove a refused write from that list."""
         return self._call("refused_dismiss", locals())
+
+    @returns(replies.RefusedReply)
+    def refused_resend(
+        self, number: int | None = None, *, all: bool | None = None,
+    ) -> R:
+        """Move writes from that list to the outbox, with their original base and time."""
+        return self._call("refused_resend", locals())
 
     @returns(replies.RefusedReply)
     def refused_keep(
@@ -1258,6 +1277,13 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """List the swarm's agents, their health, profiles and mail."""
         return self._call("agent_list", locals())
+
+    @returns(replies.CommitReply)
+    def resend_lost(
+        self,
+    ) -> R:
+        """Have all agents send again the writes that the last restore has lost."""
+        return self._call("resend_lost", locals())
 
     @returns(replies.CompactReply)
     def compact(

@@ -891,6 +891,7 @@ class TaskRecord(TypedDict):
     backoff_ms: int
     deadline_ms: NotRequired[int]
     not_before: NotRequired[int]
+    expires_at: NotRequired[int]
     group: NotRequired[str]
     concurrency: NotRequired[int]
     rate: NotRequired[str]
@@ -1249,6 +1250,7 @@ class TaskInfo(TypedDict):
     backoff_ms: int
     deadline_ms: NotRequired[int]
     not_before: NotRequired[int]
+    expires_at: NotRequired[int]
     group: NotRequired[str]
     concurrency: NotRequired[int]
     rate: NotRequired[str]
@@ -1303,6 +1305,7 @@ class TaskInfoReply(Reply):
     backoff_ms: int
     deadline_ms: int
     not_before: int
+    expires_at: int
     group: str
     concurrency: int
     rate: str
@@ -1329,7 +1332,7 @@ class TaskInfoReply(Reply):
     @overload
     def __getitem__(self, name: Literal[
         "version", "token", "priority", "retries", "backoff_ms", "deadline_ms", "not_before",
-        "concurrency", "added_at", "added", "attempts", "reported_under", "retry_at",
+        "expires_at", "concurrency", "added_at", "added", "attempts", "reported_under", "retry_at",
         "retry_after_ms", "ended_at"
     ]) -> int: ...
 
@@ -3393,10 +3396,11 @@ class RefusedOperation(TypedDict):
 
 
 class RefusedWrite(TypedDict):
-    """A refused write that is kept in the agent's data directory."""
+    """A refused or lost write that is kept in the agent's data directory."""
 
     number: int
     operations: list[RefusedOperation]
+    cannot_resend: NotRequired[str]
     ok: NotRequired[bool]
     code: NotRequired[Code]
     level: NotRequired[Level]

@@ -175,6 +175,7 @@ TaskRecord: A task as it is stored
   backoff_ms integer: Delay before the first retry
   deadline_ms? integer: Time limit of each attempt
   not_before? integer: Earliest start, in Unix milliseconds
+  expires_at? integer: From then on no attempt starts, in Unix milliseconds
   group? string: Group that shares a concurrency or rate limit
   concurrency? integer: Number of the group's tasks that may run at once; 10000 if it gave only a rate
   rate? string: Most starts in the group per time, such as `60/m`; stated, or kept from its group

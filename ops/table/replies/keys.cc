@@ -133,7 +133,7 @@ PutReply: The result of a write that may be ephemeral, and then makes no commit
   ephemeral? boolean: True for an ephemeral write, which has no `level`, `revision` or `changed`
 
 CommitReply: The result of a write that the coordinator runs directly
-  @reply result restore purge clear
+  @reply result restore purge clear resend_lost
   ...Outcome
 
 DeletePrefixReply: The result of the last commit of a bulk deletion

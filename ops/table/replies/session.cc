@@ -48,14 +48,15 @@ RefusedOperation: An operation of a refused write
   op string: What it does, such as `put`, `patch` or `incr`
   key string: Key name
 
-RefusedWrite: A refused write that is kept in the agent's data directory
-  number integer: Identifies it for `refused_dismiss`
+RefusedWrite: A refused or lost write that is kept in the agent's data directory
+  number integer: Identifies it for `refused_dismiss` and `refused_resend`
   operations RefusedOperation[]: One for each of its keys
+  cannot_resend? string: Why it cannot be sent again
   ...WriteReply?
 
 RefusedReply: Kept refusals
-  @reply refused refused_list refused_dismiss refused_keep
-  writes RefusedWrite[]: All of them, oldest first, or the one that was named
+  @reply refused refused_list refused_dismiss refused_resend refused_keep
+  writes RefusedWrite[]: All of them, oldest first, or those that the call has affected
 
 WatchReply: Confirms that change events are on or off
   @reply watching watch unwatch

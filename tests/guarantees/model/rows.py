@@ -28,7 +28,9 @@ NEVER_DRAWN = {
     "When it returns depends on timing; tests/cli checks it":
         "task_wait stop_waiting",
     "The model does not follow refusals after a restart; refused_work_test.py does":
-        "refused_list refused_dismiss refused_keep",
+        "refused_list refused_dismiss refused_keep refused_resend",
+    "The model has no backups; the simulator checks restores":
+        "resend_lost",
     "The model has no messages or profiles; the workload mailbox checks messages":
         "message_send message_receive message_ack inbox agent_describe agent_forget",
     "The model has no proposals; the simulator checks them":

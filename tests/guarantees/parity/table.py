@@ -284,6 +284,9 @@ def claims(name):
         call("stop_waiting", caller="nobody"),
         call("refused_list"),
         call("refused_dismiss", "NotFound", number=1),
+        call("refused_resend", "NotFound", number=1),
+        call("refused_resend", all=True),
+        call("resend_lost", "Rejected"),
         call("refused_keep", "NotFound", incarnation="1" * 16, seq=1),
         boss("claim_list"),
     ]

@@ -29,29 +29,29 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   get: { reads: true, durations: ["timeout"], fields: ["cursor"], receives: true, holds: [] },
   list: { reads: true, durations: ["timeout"], fields: ["records", "cursor"], receives: true, holds: [] },
   changes: { reads: true, durations: [], fields: ["from", "to", "snapshot", "reset", "bytes", "changes"], receives: true, holds: [] },
-  put: { reads: false, durations: ["ttl"], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": false, "flag": "ephemeral"}] },
-  patch: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  delete: { reads: false, durations: [], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": true, "flag": "ephemeral"}] },
+  put: { reads: false, durations: ["expires", "ttl"], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": false, "flag": "ephemeral"}] },
+  patch: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  delete: { reads: false, durations: ["expires"], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": true, "flag": "ephemeral"}] },
   delete_prefix: { reads: false, durations: [], fields: ["level", "revision", "changed", "prefix", "deleted"], receives: true, holds: [] },
-  setfield: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  rmfield: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  incr: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  reset: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  reserve: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  release: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  handover: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  reclaim: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  add: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  remove: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  max: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  min: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  once: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  on: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  off: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  insert: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  erase: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  append: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  group: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  setfield: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  rmfield: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  incr: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  reset: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  reserve: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  release: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  handover: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  reclaim: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  add: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  remove: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  max: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  min: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  once: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  on: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  off: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  insert: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  erase: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  append: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  group: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   log: { reads: true, durations: [], fields: ["oldest", "until", "more", "operations"], receives: false, holds: [] },
   diff: { reads: true, durations: [], fields: ["from", "to", "changes"], receives: false, holds: [] },
   restore: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
@@ -74,7 +74,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   claim_handover: { reads: false, durations: ["ttl"], fields: ["pattern"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
   claim_list: { reads: true, durations: [], fields: ["claims"], receives: false, holds: [] },
   guard_check: { reads: true, durations: [], fields: ["blocked"], receives: false, holds: [] },
-  task_add: { reads: false, durations: ["backoff", "deadline"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
+  task_add: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
   task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
   task_done: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: true, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
   task_fail: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
@@ -150,22 +150,24 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   node_get: { reads: true, durations: [], fields: ["tree", "node", "parent", "content", "metadata", "deleted", "has_embedding"], receives: true, holds: [] },
   tree_similar: { reads: true, durations: [], fields: ["tree", "nodes"], receives: true, holds: [] },
   tree_list: { reads: true, durations: [], fields: ["trees"], receives: false, holds: [] },
-  node_create: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_update: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_move: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_metadata: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_delete: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_undelete: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_embed: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_create: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_update: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_move: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_metadata: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_delete: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_undelete: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
+  node_embed: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
   delta: { reads: true, durations: [], fields: ["from", "to", "snapshot", "changes", "bytes", "state_bytes"], receives: false, holds: [] },
   status: { reads: true, durations: [], fields: ["link", "cursor", "digest", "keys", "state_bytes", "outbox", "counters"], receives: false, holds: [] },
   refused_list: { reads: true, durations: [], fields: ["writes"], receives: false, holds: [] },
   refused_dismiss: { reads: true, durations: [], fields: ["writes"], receives: false, holds: [] },
+  refused_resend: { reads: false, durations: [], fields: ["writes"], receives: false, holds: [] },
   refused_keep: { reads: true, durations: [], fields: ["writes"], receives: false, holds: [] },
   stop_waiting: { reads: true, durations: [], fields: ["stopped"], receives: false, holds: [] },
   coordinator_status: { reads: true, durations: [], fields: ["endpoint", "version", "epoch", "writable", "uptime_ms", "counters", "level", "swarms"], receives: false, holds: [] },
   health: { reads: true, durations: [], fields: ["status", "checks"], receives: false, holds: [] },
   agent_list: { reads: true, durations: [], fields: ["swarm", "cursor", "agents"], receives: false, holds: [] },
+  resend_lost: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
   compact: { reads: false, durations: ["timeout"], fields: ["swarm", "floor", "forgotten"], receives: false, holds: [] },
   clear: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
   swarm_delete: { reads: false, durations: [], fields: ["swarm", "deleted_keys"], receives: false, holds: [] },
@@ -1260,7 +1262,7 @@ export abstract class Operations {
     return this.call("status", { ...options });
   }
 
-  /** List the refused writes that no caller has received. */
+  /** List the refused writes that no caller has received, and those lost in a restore. */
   refusedList(
     options?: Options<"refused_list">,
   ): Promise<Replies["refused_list"]> {
@@ -1273,6 +1275,13 @@ export abstract class Operations {
     options?: Options<"refused_dismiss", "number">,
   ): Promise<Replies["refused_dismiss"]> {
     return this.call("refused_dismiss", { ...options, number });
+  }
+
+  /** Move writes from that list to the outbox, with their original base and time. */
+  refusedResend(
+    options?: Options<"refused_resend">,
+  ): Promise<Replies["refused_resend"]> {
+    return this.call("refused_resend", { ...options });
   }
 
   /** Add a write that was just refused to that list, because its caller is gone. */
@@ -1310,6 +1319,13 @@ export abstract class Operations {
     options?: Options<"agent_list">,
   ): Promise<Replies["agent_list"]> {
     return this.call("agent_list", { ...options });
+  }
+
+  /** Have all agents send again the writes that the last restore has lost. */
+  resendLost(
+    options?: Options<"resend_lost">,
+  ): Promise<Replies["resend_lost"]> {
+    return this.call("resend_lost", { ...options });
   }
 
   /** Discard old tombstones, and give back the disk space of deleted data. */

@@ -75,6 +75,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -101,6 +103,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -127,6 +131,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   delete_prefix: {
     /** Literal prefix; claims, tasks and proposals are never deleted */
@@ -155,6 +161,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -181,6 +189,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -207,6 +217,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -231,6 +243,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -255,6 +269,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -279,6 +295,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -305,6 +323,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -331,6 +351,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -357,6 +379,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -385,6 +409,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -411,6 +437,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -439,6 +467,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -463,6 +493,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -489,6 +521,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -515,6 +549,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -547,6 +583,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -579,6 +617,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -605,6 +645,8 @@ export type Arguments = {
     if_unchanged?: boolean;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
     /** Delete the key after this time, unless it is put again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -619,6 +661,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   log: {
     /** Only this key */
@@ -882,6 +926,8 @@ export type Arguments = {
     metadata?: { [name: string]: string };
     /** Most starts in the group per time, such as 60/m */
     rate?: string;
+    /** Start no attempt later than this from now */
+    expires?: Duration;
   };
   task_claim: {
     /** Capabilities of this worker */
@@ -1768,6 +1814,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   node_update: {
     /** Name of the tree */
@@ -1792,6 +1840,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   node_move: {
     /** Name of the tree */
@@ -1808,6 +1858,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   node_metadata: {
     /** Name of the tree */
@@ -1820,6 +1872,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   node_delete: {
     /** Name of the tree */
@@ -1832,6 +1886,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   node_undelete: {
     /** Name of the tree */
@@ -1842,6 +1898,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   node_embed: {
     /** Name of the tree */
@@ -1860,6 +1918,8 @@ export type Arguments = {
     token?: number | bigint;
     /** Write only if these keys have these versions; 0 means absent */
     depends_on?: { [name: string]: number };
+    /** Refuse the write unless it arrives within this time */
+    expires?: Duration;
   };
   delta: object;
   status: object;
@@ -1867,6 +1927,12 @@ export type Arguments = {
   refused_dismiss: {
     /** Its number in the list */
     number: number | bigint;
+  };
+  refused_resend: {
+    /** Only this one */
+    number?: number | bigint;
+    /** All that can be sent again */
+    all?: boolean;
   };
   refused_keep: {
     /** From its result */
@@ -1889,6 +1955,7 @@ export type Arguments = {
     /** Only the first N connected and N offline agents */
     limit?: number | bigint;
   };
+  resend_lost: object;
   compact: {
     /** Discard up to this revision; agents further behind get a snapshot */
     floor?: number | bigint;
@@ -2049,11 +2116,13 @@ export type Replies = {
   status: StatusReply;
   refused_list: RefusedReply;
   refused_dismiss: RefusedReply;
+  refused_resend: RefusedReply;
   refused_keep: RefusedReply;
   stop_waiting: StopWaitingReply;
   coordinator_status: CoordinatorStatusReply;
   health: HealthReply;
   agent_list: AgentListReply;
+  resend_lost: CommitReply;
   compact: CompactReply;
   clear: CommitReply;
   swarm_delete: SwarmDeleteReply;
@@ -2106,6 +2175,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2129,6 +2200,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
 } | {
   /** Write a field of a map */
   op: "setfield";
@@ -2150,6 +2223,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2175,6 +2250,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2200,6 +2277,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2223,6 +2302,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2246,6 +2327,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2269,6 +2352,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2294,6 +2379,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2319,6 +2406,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2344,6 +2433,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2371,6 +2462,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2396,6 +2489,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2423,6 +2518,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2446,6 +2543,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2471,6 +2570,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2496,6 +2597,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2527,6 +2630,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2558,6 +2663,8 @@ export type GroupEntryInput = {
   if_unchanged?: boolean;
   /** Write only if these keys have these versions; 0 means absent */
   depends_on?: { [name: string]: number };
+  /** Refuse the write unless it arrives within this time */
+  expires?: Duration;
   /** Delete the key after this time, unless it is put again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -3303,6 +3410,8 @@ export type TaskInfo = {
   deadline_ms?: number;
   /** Earliest start, in Unix milliseconds */
   not_before?: number;
+  /** From then on no attempt starts, in Unix milliseconds */
+  expires_at?: number;
   /** Group that shares a concurrency or rate limit */
   group?: string;
   /** Number of the group's tasks that may run at once; 10000 if it gave only a rate */
@@ -4165,7 +4274,7 @@ export type StatusReply = {
 
 /** Kept refusals */
 export type RefusedReply = {
-  /** All of them, oldest first, or the one that was named */
+  /** All of them, oldest first, or those that the call has affected */
   writes: RefusedWrite[];
 };
 
@@ -5153,6 +5262,8 @@ export type TaskRecord = {
   deadline_ms?: number;
   /** Earliest start, in Unix milliseconds */
   not_before?: number;
+  /** From then on no attempt starts, in Unix milliseconds */
+  expires_at?: number;
   /** Group that shares a concurrency or rate limit */
   group?: string;
   /** Number of the group's tasks that may run at once; 10000 if it gave only a rate */
@@ -5945,12 +6056,14 @@ export type TreeSummary = {
 /** An agent's connection; it retries while `lost` */
 export type LinkState = "joining" | "attached" | "lost" | "behind" | "ended";
 
-/** A refused write that is kept in the agent's data directory */
+/** A refused or lost write that is kept in the agent's data directory */
 export type RefusedWrite = {
-  /** Identifies it for `refused_dismiss` */
+  /** Identifies it for `refused_dismiss` and `refused_resend` */
   number: number;
   /** One for each of its keys */
   operations: RefusedOperation[];
+  /** Why it cannot be sent again */
+  cannot_resend?: string;
   /** Whether the write succeeded */
   ok?: boolean;
   /** Result code */
