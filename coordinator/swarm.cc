@@ -18,6 +18,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
       restores(step, ledger, access),
+      resends(ledger),
       tasks(step, ledger, rules, claims, restores),
       schedules(step, ledger, access, tasks),
       proposal_rules(step, ledger, members, access, filter),
@@ -34,7 +35,8 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       ancestors(step, ledger),
       key_writer(step, ledger, gate, conflicts, trees, ancestors, jobs),
       dry_runs(step, ledger, gate, presence),
-      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values, spent_offers),
+      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values, spent_offers,
+             resends),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
@@ -43,7 +45,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
               &ephemeral,   &presence, &subscriptions, &conflicts,    &expiry,          &publisher,
               &journal,     &realtime, &trees,         &ancestors,    &lost_agents,     &mail,
               &claimants,   &values,   &activity,      &spent_offers, &early_decisions, &schedules,
-              &last_offers, &restores};
+              &last_offers, &restores, &resends};
   claims.set_delegate(tasks);
   claims.set_release_observer([this](const Claim& claim) { activity.on_released(claim); });
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
@@ -62,6 +64,7 @@ void Swarm::restore() {
   notify(&SwarmService::restore);
   if (!purged.empty()) tasks.cancel_dependents_of(purged);
   for (const Key& key : purged) {
+    resends.note_purge(key);
     conflicts.on_purged(key);
     values.on_purged(key);
     proposals.on_purged(key);

@@ -71,6 +71,7 @@ struct Swarm {
   CommitGate gate;
   WriteRules rules;
   Restores restores;
+  ResendGuard resends;
   TaskService tasks;
   ScheduleService schedules;
   ProposalRules proposal_rules;

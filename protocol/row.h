@@ -36,6 +36,7 @@ enum class AuxTable : char {
   kAcknowledged = 'a',      // number -> a StoredWrite, 0 -> the last one forgotten
   kResendable = 'F',        // number of a refusal -> its StoredWrite
   kRestores = 'R',          // "latest" -> the last restore and the decisions; restores.cc
+  kResendGuard = 'G',       // hash of a resent write or a purged key -> its revision
   kReceivedVersions = 'k',  // key -> its version; earlier_versions.cc
   kUploads = 'u',           // key, agent, token -> reservation and stub; then "c" -> check
   kCachedValues = 'v',      // hash(16), key -> a detached value

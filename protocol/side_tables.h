@@ -90,6 +90,8 @@ inline constexpr auto kSideTables = [] {
       {kLaterPrivacy, kSynced, kErasedByClear},
       // One row.
       {kRestores, kSynced, 0, 1},
+      // Evicts the oldest quarter.
+      {kResendGuard, kSynced, 0, 1'000'000},
       // One for each added schedule.
       {kSchedules, kDeferred, kErasedByClear},
       // The bound is for absent keys. Merges the older half of them into one row.

@@ -56,7 +56,7 @@ class Follower : public Component {
   [[nodiscard]] virtual bool incomplete() const { return false; }
   // True if the replica belongs to a history that the coordinator has abandoned.
   [[nodiscard]] bool history_outdated() const { return awaits_new_epoch_ || rolled_back_; }
-  // True while the coordinator may still take a task or message for open that this agent had
+  // True while the coordinator may still consider a task or message open that this agent had
   // finished before a restore.
   [[nodiscard]] bool may_repeat_work() const {
     return history_outdated() || outbox_.repeats_lost_work();

@@ -9,7 +9,6 @@
 #include "agent/writing/lost_writes.h"
 #include "base/json/document_fields.h"
 #include "features/tasks/task.h"
-#include "protocol/mail_keys.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -19,15 +18,6 @@ constexpr std::uint64_t kForgottenRow = 0;
 // These two apply without a data directory.
 constexpr std::size_t kNumbersKept = 1'024;
 constexpr std::size_t kMarkBytesKept = std::size_t{4} << 20;
-
-// True for the completion of a task, and the acknowledgement of messages.
-bool finishes_work(const Mutation& write) {
-  const Entry& entry = write.entries.front();
-  if (is_mail_key(entry.key.value())) return std::holds_alternative<SetRemoveOp>(entry.op);
-  const auto* put = std::get_if<PutOp>(&entry.op);
-  return put != nullptr && write.fence && is_task_key(entry.key.value()) &&
-         member_text(put->bytes, "state") == R"("done")";
-}
 
 // Takes the "writes" out of a completion. A restore may be meant to undo them, like any others.
 std::optional<Mutation> split_reported_writes(Mutation& completion, const AgentId& worker) {
@@ -79,11 +69,12 @@ bool AcknowledgedWrites::filter(Delivery& delivery) {
     if (const Pending* write = outbox_.find(settled->incarnation, settled->seq))
       note_outcome(*write, settled->outcome);
   } else if (const auto* changed = get_if<StateChanged>(&delivery)) {
-    for (const Change& change : changed->changes) {
-      if (!was_purged(change.record.get())) continue;
-      kept_.purge(change.key, change.record->version);
-      refused_.purge(change.key, change.record->version);
-    }
+    Purges purges;
+    for (const Change& change : changed->changes)
+      if (was_purged(change.record.get())) purges[change.key] = change.record->version;
+    if (purges.empty()) return true;
+    kept_.purge(purges);
+    refused_.purge(purges);
   }
   return true;
 }
@@ -239,8 +230,9 @@ void AcknowledgedWrites::report(const std::vector<StoredWrite>& lost, bool compl
       event.writes.push_back(write.id);
   }
   event.text = fmt::format(
-      "the coordinator's store was rolled back and lost {} acknowledged writes of this agent{}{}",
-      event.count(), complete ? "" : ", and earlier ones that it no longer remembers",
+      "the coordinator's store was rolled back and lost {} acknowledged write{} of this agent{}{}",
+      event.count(), event.count() == 1 ? "" : "s",
+      complete ? "" : ", and older ones that are no longer retained",
       step_.options().stored && !event.writes.empty() ? "; see its refused work" : "");
   step_.deliver(std::move(event));
 }

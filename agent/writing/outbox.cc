@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/json/document_fields.h"
 #include "base/limits.h"
 #include "protocol/mail_keys.h"
 #include "protocol/work_keys.h"
@@ -20,10 +21,8 @@ bool is_conditional(const Mutation& mutation) {
   });
 }
 
-bool is_lost_work(const Mutation& mutation) {
-  if (!mutation.was_lost()) return false;
-  const std::string& key = mutation.entries.front().key.value();
-  return is_task_key(key) || is_mail_key(key);
+bool is_mark(const Mutation& mutation) {
+  return mutation.was_lost() && finishes_work(mutation);
 }
 
 std::size_t bytes_of(const Pending& pending) {
@@ -31,6 +30,14 @@ std::size_t bytes_of(const Pending& pending) {
 }
 
 }  // namespace
+
+bool finishes_work(const Mutation& write) {
+  const Entry& entry = write.entries.front();
+  if (is_mail_key(entry.key.value())) return std::holds_alternative<SetRemoveOp>(entry.op);
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  return put != nullptr && write.fence && is_task_key(entry.key.value()) &&
+         member_text(put->bytes, "state") == R"("done")";
+}
 
 void Outbox::restore(const OutboxRow& row) {
   if (!row.mutation) return;
@@ -53,6 +60,7 @@ void Outbox::restore(const OutboxRow& row) {
   const Place place{row.order, row.seq};
   pending.bytes = bytes_of(pending);
   bytes_ += pending.bytes;
+  if (line.resends) ++resends_;
   if (row.decided_at) decide(place, pending, row.decided_at);
   if (row.acknowledged) {
     pending.answered = pending.committed = true;
@@ -61,13 +69,14 @@ void Outbox::restore(const OutboxRow& row) {
   } else {
     unanswered_.insert(place);
     ++line.unanswered;
-    if (is_lost_work(pending.mutation)) ++lost_work_;
+    if (is_mark(pending.mutation)) ++marks_;
   }
   index(*pending_.emplace(place, std::move(pending)).first);
 }
 
 Outbox::Writes::iterator Outbox::erase(Writes::iterator write) {
   bytes_ -= write->second.bytes;
+  if (write->second.mutation.resends) --resends_;
   return pending_.erase(write);
 }
 
@@ -114,7 +123,8 @@ Pending& Outbox::add(Mutation mutation, RequestId request, bool has_context, std
   Line& line = lines_[incarnation_];
   line.last = line.last.next();
   line.resends = mutation.resends.has_value();
-  if (is_lost_work(mutation)) ++lost_work_;
+  if (line.resends) ++resends_;
+  if (is_mark(mutation)) ++marks_;
   mutation.incarnation = incarnation_;
   mutation.seq = line.last;
   const Place place{line.order, line.last};
@@ -158,7 +168,7 @@ bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool 
   Pending* pending = find(incarnation, seq);
   if (pending == nullptr || pending->answered) return false;
   Line& line = lines_[incarnation];
-  if (is_lost_work(pending->mutation)) --lost_work_;
+  if (is_mark(pending->mutation)) --marks_;
   pending->answered = true;
   newest_answered_ = std::max(newest_answered_, place_of(*pending));
   pending->committed = committed;

@@ -108,6 +108,9 @@ struct Pending {
   [[nodiscard]] bool hoped_for() const { return in_view() || (!answered && !void_write()); }
 };
 
+// True for the completion of a task, and the acknowledgement of messages.
+[[nodiscard]] bool finishes_work(const Mutation& write);
+
 class Outbox {
  public:
   // Position of a write: its incarnation's place among the agent's own, then its seq.
@@ -139,7 +142,9 @@ class Outbox {
   [[nodiscard]] std::size_t size() const { return pending_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
   // True while lost writes of tasks or messages are being sent again.
-  [[nodiscard]] bool repeats_lost_work() const { return lost_work_ > 0; }
+  [[nodiscard]] bool repeats_lost_work() const { return marks_ > 0; }
+  // How many of its writes are refused work. Those do not count against the limit of writes.
+  [[nodiscard]] std::size_t resends() const { return resends_; }
   [[nodiscard]] bool empty() const { return pending_.empty(); }
 
   // Adds a write under the next seq; its row goes to the disk.
@@ -262,7 +267,7 @@ class Outbox {
     mutable std::map<std::type_index, KeptSummary> summaries;
   };
 
-  // Makes the summaries start again that have passed this write's place.
+  // Invalidates the summaries that include this write.
   void invalidate(const Place& place, const Pending& pending) const;
   void index(const Writes::value_type& write);
   void unindex(const Writes::value_type& write);
@@ -286,7 +291,8 @@ class Outbox {
   bool stores_rows_;
   std::uint64_t next_order_ = 1;
   std::size_t bytes_ = 0;
-  std::size_t lost_work_ = 0;  // unanswered
+  std::size_t marks_ = 0;  // unanswered
+  std::size_t resends_ = 0;
 };
 
 template <typename Summary>

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "protocol/keyspace.h"
+#include "protocol/time_to_live.h"
 #include "protocol/tree_keys.h"
 #include "resolver/returned_value.h"
 
@@ -132,6 +133,15 @@ KeptRefusal shown_loss(std::uint64_t number, const StoredWrite& write) {
   return shown;
 }
 
+// A signature covers the metadata, so a signed key gets its whole time again.
+void shorten_ttls(Mutation& write, std::int64_t passed_millis) {
+  for (Entry& entry : write.entries)
+    if (const std::optional<std::int64_t> ttl = ttl_millis_of(entry.metadata);
+        ttl && !entry.signature)
+      entry.metadata[kTtlMetadata] =
+          std::to_string(std::clamp<std::int64_t>(*ttl - passed_millis, 1, *ttl));
+}
+
 // Writes that are sent again together, under one incarnation.
 class ResendBatch {
  public:
@@ -207,6 +217,17 @@ bool RefusedWork::filter(Delivery& delivery) {
   if (pending == nullptr) return true;
   Recent refusal{shown_refusal(pending->mutation, *settled, !pending->intent.patch.empty()),
                  for_resending(*pending, settled->outcome)};
+  // The lost writes have room for all that one restore can bring, and the refusals do not.
+  if (pending->mutation.was_lost() &&
+      (2 * refusals_.size() >= kRefusalsMax ||
+       2 * std::max(refusal_bytes_, refused_writes_.bytes()) >= kKeptRefusalBytes)) {
+    StoredWrite write{.id = {settled->incarnation, settled->seq},
+                      .at = *pending->mutation.resends,
+                      .obstacle = Obstacle::kRefusedAgain};
+    write.set(pending->mutation);
+    keep_lost(std::move(write));
+    return true;
+  }
   if (!settled->request) {
     keep(std::move(refusal));
     return true;
@@ -222,6 +243,8 @@ StoredWrite RefusedWork::for_resending(const Pending& write, const Outcome& outc
   Mutation mutation = write.mutation;
   if (outcome.changed || outcome.code == Code::kUnknown)
     return {.obstacle = Obstacle::kMayHaveApplied};
+  if (outcome.reason == Reason::kExpired || outcome.reason == Reason::kStaleToken)
+    return {.obstacle = Obstacle::kFinal};
   StoredWrite stored{.obstacle = own_obstacle(mutation)};
   if (stored.obstacle != Obstacle::kNone) return stored;
   if (needs_predecessors(mutation)) return {.obstacle = Obstacle::kPositions};
@@ -382,6 +405,8 @@ void RefusedWork::resend(WriteTable& table,
     if (write.obstacle != Obstacle::kNone || !chosen(number, write)) continue;
     if (std::exchange(lost_in, write.lost_in) != write.lost_in) submitter_.resend(batch.take());
     std::optional<Mutation> mutation = write.mutation();
+    if (mutation && write.wall_millis != 0)
+      shorten_ttls(*mutation, step_.wall_millis() - write.wall_millis);
     if (!mutation || !batch.add(*std::move(mutation), write.predecessors)) continue;
     if (sent != nullptr) sent->push_back(describe(number));
     remove(number);

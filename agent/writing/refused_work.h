@@ -37,7 +37,7 @@ class RefusedWork final : public Service, private DeliveryFilter {
   // REQUIRES: LostWrites has prepared it.
   void keep_lost(StoredWrite write);
   void resend_lost(const std::vector<ResendRange>& decisions);
-  void purge(const Key& key, Revision at) { lost_.purge(key, at); }
+  void purge(const Purges& purges) { lost_.purge(purges); }
   // Moves all bases to the current history, of which `shared` tells how much it has in common with
   // a cursor. Removes and returns the lost writes that it has after all.
   [[nodiscard]] std::vector<StoredWrite> change_history(

@@ -31,7 +31,9 @@ std::string_view to_text(Obstacle obstacle) {
       "its key was purged",
       "it may have been applied, at least in part",
       "it would erase what was written since",
-      "only its value is kept",
+      "it was saved by an older release",
+      "it has expired, or its claim has ended",
+      "it was refused when it was resent",
   });
   return kTexts.at(std::to_underlying(obstacle));
 }
@@ -44,7 +46,7 @@ void layout(Fields& fields, StoredWrite& write) {
   fields.number(write.wall_millis);
   fields.fixed(write.lost_in);
   fields.number(write.predecessors);
-  fields.number(write.obstacle, Obstacle::kNotKept);
+  fields.number(write.obstacle, Obstacle::kRefusedAgain);
   fields.string(write.packed);
 }
 
@@ -60,12 +62,19 @@ void StoredWrite::set(const Mutation& mutation) {
   packed.shrink_to_fit();
 }
 
-bool StoredWrite::purge(const Key& key) {
+bool StoredWrite::purge(const Purges& purges) {
   std::optional<Mutation> write = mutation();
   if (!write) return false;
-  const auto entry = std::ranges::find(write->entries, key, &Entry::key);
-  if (entry == write->entries.end() || std::holds_alternative<DeleteOp>(entry->op)) return false;
-  *entry = {key, {}, DeleteOp{.purge = true}, {}};
+  bool changed = false;
+  for (Entry& entry : write->entries) {
+    const auto purge = purges.find(entry.key);
+    if (purge == purges.end() || purge->second < at.revision ||
+        std::holds_alternative<DeleteOp>(entry.op))
+      continue;
+    entry = {entry.key, {}, DeleteOp{.purge = true}, {}};
+    changed = true;
+  }
+  if (!changed) return false;
   set(*write);
   obstacle = Obstacle::kPurged;
   return true;
@@ -100,10 +109,10 @@ StoredWrite WriteTable::take(std::uint64_t number) {
   return write;
 }
 
-void WriteTable::purge(const Key& key, Revision at) {
+void WriteTable::purge(const Purges& purges) {
   for (const auto& [number, write] : writes_) {
-    if (write.at.revision > at || !write.packed.contains(key.value())) continue;
-    if (StoredWrite purged = write; purged.purge(key)) put(number, std::move(purged));
+    if (purges.size() == 1 && !write.packed.contains(purges.begin()->first.value())) continue;
+    if (StoredWrite purged = write; purged.purge(purges)) put(number, std::move(purged));
   }
 }
 

@@ -26,8 +26,12 @@ enum class Obstacle : std::uint8_t {
   kMayHaveApplied = 5,
   kErases = 6,
   kNotKept = 7,
+  kFinal = 8,
+  kRefusedAgain = 9,
 };
 [[nodiscard]] std::string_view to_text(Obstacle obstacle);
+
+using Purges = std::map<Key, Revision>;
 
 struct StoredWrite {
   OwnThrough id{};  // 0 for a direct call
@@ -43,8 +47,8 @@ struct StoredWrite {
   // Empty if there is none, or it cannot be read.
   [[nodiscard]] std::optional<Mutation> mutation() const;
   void set(const Mutation& mutation);
-  // Takes the value of that key out. Returns false if the write has none.
-  bool purge(const Key& key);
+  // Removes the values that were purged after its commit. Returns false if it has none.
+  bool purge(const Purges& purges);
 };
 void layout(Fields& fields, StoredWrite& write);
 
@@ -61,8 +65,7 @@ class WriteTable {
   void load(std::uint64_t number, StoredWrite write);
   void put(std::uint64_t number, StoredWrite write);
   StoredWrite take(std::uint64_t number);
-  // Erases the key's values from the commits before that revision.
-  void purge(const Key& key, Revision at);
+  void purge(const Purges& purges);
 
   // Calls `load` with each stored row.
   static void restore(Step& step, AuxTable table,

@@ -99,8 +99,9 @@ void WriteClient::write(const WriteCommand& command, const WriteOptions& options
 
 Status WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
   if (Status valid = check(command.entries); !valid) return std::unexpected(valid.error());
-  if (outbox_.unanswered() >= limits::kOutboxEntries || outbox_.bytes() >= limits::kOutboxBytes ||
-      outbox_.size() >= 2 * limits::kOutboxEntries)
+  if (outbox_.unanswered() >= limits::kOutboxEntries + outbox_.resends() ||
+      outbox_.bytes() >= limits::kOutboxBytes ||
+      outbox_.size() >= 2 * limits::kOutboxEntries + outbox_.resends())
     return failed(Code::kOverloaded,
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
@@ -226,8 +227,9 @@ Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, Fen
     bytes += kWriteOverhead;
     for (const Entry& entry : entries) bytes += input_bytes(entry) + kEntryOverhead;
   }
-  if (outbox_.unanswered() + writes.size() > limits::kOutboxEntries ||
-      outbox_.size() + writes.size() > 2 * limits::kOutboxEntries || bytes > limits::kOutboxBytes)
+  if (outbox_.unanswered() + writes.size() > limits::kOutboxEntries + outbox_.resends() ||
+      outbox_.size() + writes.size() > 2 * limits::kOutboxEntries + outbox_.resends() ||
+      bytes > limits::kOutboxBytes)
     return failed(Code::kOverloaded, "the outbox has no room for this edit; retry after a sync");
   return {};
 }

@@ -125,7 +125,7 @@ void AgentDesk::close() {
   const std::size_t writes = unanswered_writes();
   const char* const fate =
       !keeps_writes()         ? "possibly lost, because there is no usable `data` directory"
-      : unstored_writes() > 0 ? "`data` has yet to store some of them"
+      : unstored_writes() > 0 ? "some are not yet stored in `data`"
                               : "`data` keeps durable writes for the next start";
   for (const auto& [request, pattern] : releases_) claims.insert(pattern);
   // An offer made in a callback may not have reached the agent core yet.

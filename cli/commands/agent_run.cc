@@ -555,9 +555,10 @@ class AgentProgram {
     const bool kept = executor_->runtime().keeps_writes();
     std::size_t refused = 0;
     executor_->runtime().inspect([&](const Agent& agent) {
-      refused = agent.kept_refusals().size();
+      const std::vector<KeptRefusal> writes = agent.kept_refusals();
+      refused = writes.size();
       if (refused == 0 || first_refusal_) return;
-      const Outcome oldest = agent.kept_refusals().front().settled.outcome;
+      const Outcome& oldest = writes.front().settled.outcome;
       first_refusal_ = Error{oldest.code, oldest.text};
     });
     std::size_t given_up = on_change_ ? on_change_->stop() : 0;

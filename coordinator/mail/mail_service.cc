@@ -93,6 +93,7 @@ Outcome MailService::send(const Session& session, const Mutation& mutation, cons
     message.expires_wall_millis =
         std::min(static_cast<std::int64_t>(mutation.hlc.millis()), step_.wall_millis()) +
         envelope->ttl_millis;
+  message.sent_earlier = ledger_.is_of_earlier_epoch(mutation);
   message.broadcast = envelope->to.value() == kAllMembers;
   message.fingerprint = message_fingerprint(message, body_of(entry));
   if (message.broadcast) return broadcast(session, mutation, envelope->capability, message, author);
@@ -335,7 +336,10 @@ Outcome MailService::acknowledge(const Session& session, const Mutation& mutatio
     const Key key = message_key(agent, id);
     const RecordPtr record = ledger_.find(key);
     if (record && record->live()) {
-      keys.insert(key);
+      // A mark does not apply to another message that was given this id after the restore.
+      if (!mutation.was_lost() || record->version <= mutation.resends->revision ||
+          stored_message(key, *record).sent_earlier)
+        keys.insert(key);
     } else if (const std::optional<Key> copy = forwarded_copy(agent, id)) {
       keys.insert(*copy);
     } else if (!record && mutation.was_lost()) {

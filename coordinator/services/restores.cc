@@ -15,6 +15,8 @@ constexpr const char* kLatestRestoreRow = "latest";
 // Running agents reconnect within about a second. Each one that returns extends the wait.
 constexpr Millis kWorkersReturn{3'000};
 constexpr Millis kWorkersReturnMax{60'000};
+// Each start waits for this long after a restore, because the first may be only for inspection.
+constexpr std::int64_t kRecentRestoreMillis = std::int64_t{24} * 3600 * 1000;
 
 }  // namespace
 
@@ -23,6 +25,11 @@ void Restores::restore() {
     state_ = std::move(row);
     return true;
   });
+  if (state_.noticed_in &&
+      step_.wall_millis() < state_.noticed_wall_millis + kRecentRestoreMillis) {
+    awaited_until_ = step_.now() + kWorkersReturn;
+    awaited_at_most_until_ = step_.now() + kWorkersReturnMax;
+  }
   for (const EpochEnd& end : ledger_.state().row().lineage | std::views::reverse)
     if (!same_family(end.epoch, step_.epoch(ledger_.id()))) return note_restore(end.last);
 }
@@ -38,13 +45,35 @@ void Restores::on_session_opened(const Session& session) {
 }
 
 void Restores::note_restore(Revision kept_through) {
-  if (!state_.restored || kept_through > state_.kept_through) {
-    state_.restored = true;
+  if (!state_.noticed_in || kept_through > state_.kept_through) {
+    state_.noticed_in = step_.epoch(ledger_.id());
+    state_.noticed_wall_millis = std::max<std::int64_t>(step_.wall_millis(), 0);
     state_.kept_through = kept_through;
     awaited_at_most_until_ = step_.now() + kWorkersReturnMax;
     if (step_.writable()) store();
   }
   awaited_until_ = std::min(step_.now() + kWorkersReturn, awaited_at_most_until_);
+}
+
+// An epoch that began after the known restore may be a reboot, or a file copy that was put back.
+Result<Revision> Restores::chosen_restore(const Entry& request) const {
+  const Lineage& lineage = ledger_.state().row().lineage;
+  if (const auto* named = std::get_if<ExpectVersion>(&request.expect)) {
+    if (std::ranges::contains(lineage, named->version, &EpochEnd::last)) return named->version;
+    return failed(Code::kRejected,
+                  fmt::format("no restore has gone back to revision {}", named->version.value()));
+  }
+  if (state_.noticed_in == step_.epoch(ledger_.id())) return state_.kept_through;
+  std::string text = state_.noticed_in
+                         ? fmt::format(
+                               "the coordinator has begun a new epoch since its last recorded "
+                               "restore; for that restore, pass --after {}",
+                               state_.kept_through.value())
+                         : fmt::format("swarm '{}' has no recorded restore", ledger_.id().value());
+  if (!lineage.empty())
+    text += fmt::format("; if a file copy was just put back, pass --after {}",
+                        lineage.back().last.value());
+  return failed(Code::kRejected, std::move(text));
 }
 
 // Revisions rise across restores, so a range that ends at the head covers no later one.
@@ -56,21 +85,19 @@ Outcome Restores::apply(const Session& session, const Mutation& mutation,
   if (entry.key.value() != kResendLostKey || entry.op != Op(FlagOp{}))
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kReserved,
                            "the key is reserved; use `waggle agent resend`");
-  if (!state_.restored)
-    return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid,
-                           fmt::format("swarm '{}' knows of no restore; if it was restored from a "
-                                       "file copy, retry once an agent has returned",
-                                       ledger_.id().value()));
+  const Result<Revision> after = chosen_restore(entry);
+  if (!after)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid, after.error().text);
   std::vector<ResendRange>& decisions = state_.decisions;
-  if (decisions.empty() || decisions.back().after != state_.kept_through) {
+  if (!std::ranges::contains(decisions, *after, &ResendRange::after)) {
     if (decisions.size() == kResendRangesMax) decisions.erase(decisions.begin());
-    decisions.push_back({state_.kept_through, ledger_.head()});
+    decisions.push_back({*after, ledger_.head()});
     store();
   }
   Outcome outcome = ledger_.unchanged();
   outcome.text = fmt::format(
-      "agents with a data directory will send again the writes that were lost after revision {}",
-      state_.kept_through.value());
+      "agents with a data directory will resend the writes that were lost after revision {}",
+      after->value());
   access_.audit_admin(session, "resend", outcome.text);
   return outcome;
 }

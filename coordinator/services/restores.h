@@ -34,12 +34,14 @@ class Restores final : public SwarmService, public KeyspaceHandler {
 
  private:
   struct State {
-    bool restored = false;
-    Revision kept_through;               // by the latest restore
+    Revision kept_through;  // by the latest restore
+    Epoch noticed_in;       // 0: there was none
+    std::int64_t noticed_wall_millis = 0;
     std::vector<ResendRange> decisions;  // oldest first
     friend void layout(Fields& fields, State& state) {
-      fields.flags({&state.restored});
       fields.number(state.kept_through);
+      fields.fixed(state.noticed_in);
+      fields.number(state.noticed_wall_millis);
       fields.list(state.decisions, kResendRangesMax, [&](ResendRange& range) {
         fields.number(range.after);
         fields.number(range.through);
@@ -48,6 +50,8 @@ class Restores final : public SwarmService, public KeyspaceHandler {
   };
 
   void note_restore(Revision kept_through);
+  // The last revision that the restore has kept which the operator means.
+  [[nodiscard]] Result<Revision> chosen_restore(const Entry& request) const;
   void store();
 
   StepContext& step_;

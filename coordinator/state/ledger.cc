@@ -105,6 +105,10 @@ bool Ledger::was_undone(const Cursor& cursor) const {
          local_revision(cursor) != cursor.revision;
 }
 
+bool Ledger::is_of_earlier_epoch(const Mutation& write) const {
+  return write.was_lost() || (write.context.epoch && write.context.epoch != step_.epoch(id()));
+}
+
 std::uint32_t Ledger::history_depth(const Key& key) const {
   if (is_own_key(key.value())) return 0;
   if (tree::is_tree_key(key) && !tree::is_mergeable(key)) return 0;

@@ -78,6 +78,7 @@ class Ledger {
   [[nodiscard]] Revision local_revision(const Cursor& cursor) const;
   // True if the cursor names a revision that a restore has undone. The number may be in use again.
   [[nodiscard]] bool was_undone(const Cursor& cursor) const;
+  [[nodiscard]] bool is_of_earlier_epoch(const Mutation& write) const;
   // How many earlier versions of the key are kept as merge ancestors.
   [[nodiscard]] std::uint32_t history_depth(const Key& key) const;
   // See SwarmRow::history_cut.

@@ -1,11 +1,14 @@
 // Keeps tasks from running again whose completion a restore has lost.
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "protocol/actor.h"
+#include "protocol/revision_bump.h"
 #include "protocol/swarm_epoch.h"
 
 namespace waggle::coord {
@@ -18,6 +21,14 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
   if (!session.rights->covers(Act::kClaim, key.value()))
     return ledger_.refusal(key, Code::kDenied, Reason::kNotAllowed,
                            fmt::format("completing '{}' needs permission to claim it", id));
+  if (!was_skipped(step_.store(), ledger_.state().row(), mutation.resends->revision))
+    return ledger_.refusal(key, Code::kRejected, Reason::kBaseLost,
+                           fmt::format("no restore has lost a completion of the task '{}'", id));
+  if (const auto open = active_.find(id);
+      open != active_.end() && open->second.added > mutation.resends->revision &&
+      std::cmp_greater(open->second.added_wall_millis, mutation.hlc.millis()))
+    return ledger_.refusal(key, Code::kRejected, Reason::kBaseLost,
+                           fmt::format("another task '{}' was added after the restore", id));
   const RecordPtr record = ledger_.find(key);
   if (!active_.contains(id) && record && record->live()) return ledger_.unchanged();
   // A restore raises the tokens to its base. A claim from the snapshot had ended before the report.
@@ -57,7 +68,8 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
   return outcome;
 }
 
-// The record of an ended task is deleted after a while, and then its tombstone tells.
+// The record of an ended task is deleted after a while, after which its tombstone shows that it
+// ended.
 bool TaskService::has_ended_since(const Mutation& addition, const std::string& id) const {
   const RecordPtr record = addition.was_lost() ? ledger_.find(task_key(id)) : nullptr;
   return record && record->version > addition.resends->revision &&

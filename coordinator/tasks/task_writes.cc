@@ -70,6 +70,9 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
   if (has_ended_since(mutation, id)) return ledger_.unchanged();
   Result<Task> task = document ? read_task(id, *document) : read_task(id, put->bytes);
   if (task) task->expires_wall_millis = expiry_of(mutation, entry).value_or(0);
+  // A mark tells by this time whether it is the task that was completed.
+  if (task && ledger_.is_of_earlier_epoch(mutation))
+    task->added_wall_millis = static_cast<std::int64_t>(mutation.hlc.millis());
   return add(&session, entry, std::move(task), mutation.fence, &author);
 }
 
@@ -121,7 +124,8 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
       task.rate.starts == 0 && group != queue_.groups().end())
     task.rate = group->second.slowest_stated_rate();
   task.by = session != nullptr ? actor_of(*session) : AgentId(kCoordinatorName);
-  task.added_wall_millis = step_.wall_millis();
+  if (session == nullptr || task.added_wall_millis == 0)
+    task.added_wall_millis = step_.wall_millis();
   task.added = ledger_.head().next();
   if (task.delay_millis > 0)
     task.not_before_wall_millis =

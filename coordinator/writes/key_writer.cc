@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <ranges>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -23,6 +24,7 @@
 #include "resolver/overwrite.h"
 #include "resolver/receipt.h"
 #include "resolver/returned_value.h"
+#include "resolver/update.h"
 
 namespace waggle::coord {
 namespace {
@@ -56,17 +58,41 @@ bool removes_what_was_seen(const Op& op) {
   return flag != nullptr ? !flag->on : is_one_of<DeleteOp, SetRemoveOp, ResetOp>(op_at_path(op));
 }
 
-// A lost removal may be sent again before the lost write of another agent that it had removed.
-Verdict repeat_lost_removal(const Entry& entry, const Record* current, const Author& author) {
-  if (!std::holds_alternative<DeleteOp>(entry.op))
-    return Verdict::conflicts(
+// True unless the entry is a removal from a set that leaves or misses one of its elements.
+bool removes_all_elements(const Entry& entry, const Record* current, const Verdict& verdict) {
+  const auto* removal = std::get_if<SetRemoveOp>(&op_at_path(entry.op));
+  if (removal == nullptr || verdict.kind != Verdict::Kind::kApply) return true;
+  const auto size = [&](const Record* record) -> std::optional<std::size_t> {
+    const Value* const value = value_at(record, field_path(entry.op), ValueType::kOrSet);
+    const OrSet* const set = std::get_if<OrSet>(value);
+    return set != nullptr ? std::optional(set->elements.size()) : std::nullopt;
+  };
+  Record after;
+  after.value = verdict.value;
+  return !size(current) || *size(current) - size(&after).value_or(0) ==
+                               std::set(std::from_range, removal->elements).size();
+}
+
+// A lost write may be sent again before the lost write of another agent that it had changed.
+void check_lost_write(const Mutation& mutation, const Entry& entry, const Record* current,
+                      bool in_object, Verdict& verdict) {
+  const bool no_effect = verdict.kind == Verdict::Kind::kNothing;
+  if (no_effect && !in_object && std::holds_alternative<DeleteOp>(entry.op)) {
+    // The key's policy then weighs that write against this tombstone.
+    if (current == nullptr || current->stamp() < mutation.hlc)
+      verdict = Verdict::applies(std::nullopt);
+    return;
+  }
+  const bool missed = in_object
+                          ? no_effect && current == nullptr && &entry == &mutation.entries.front()
+                      : no_effect ? removes_what_was_seen(entry.op)
+                                  : !removes_all_elements(entry, current, verdict);
+  if (missed)
+    verdict = Verdict::conflicts(
         ConflictKind::kConcurrentUpdate,
-        fmt::format("what this write had removed from '{}' is not there, but another agent may "
-                    "still send it again; read the key and write again",
+        fmt::format("'{}' is not as this lost write found it, and another agent may still resend "
+                    "a write to it; read the key and write again",
                     entry.key.value()));
-  // The key's policy then weighs that write against this tombstone.
-  return current == nullptr || current->stamp() < author.hlc ? Verdict::applies(std::nullopt)
-                                                             : Verdict::nothing();
 }
 
 // Records when another writer last changed the key, and which one has lost a part of the value.
@@ -281,10 +307,9 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
                       "writer had not seen; read it and write again",
                       entry.key.value()));
   }
-  if (item.verdict.kind == Verdict::Kind::kNothing && mutation.was_lost() &&
-      removes_what_was_seen(entry.op) && !objects_.resolves(entry.key) &&
-      (mutation.entries.size() == 1 || std::holds_alternative<DeleteOp>(entry.op)))
-    item.verdict = repeat_lost_removal(entry, item.current.get(), author);
+  if (mutation.was_lost())
+    check_lost_write(mutation, entry, item.current.get(), objects_.resolves(entry.key),
+                     item.verdict);
   // A group commits whole or not at all.
   if (item.verdict.kind == Verdict::Kind::kApply && item.verdict.conflict != ConflictKind::kNone &&
       !standing.alone && !objects_.resolves(entry.key))

@@ -525,25 +525,16 @@ std::optional<Outcome> WritePipeline::check_swarm(const Session& session,
   return outcome;
 }
 
-std::optional<Outcome> WritePipeline::check_age(const Mutation& mutation) {
-  // A second restore may have brought back the history that the first had lost.
-  if (mutation.was_lost() && mutation.resends->epoch && !ledger_.was_undone(*mutation.resends))
-    return ledger_.unchanged();
-  const auto refused = [&](const Key& key, Reason reason, std::string text) {
-    Outcome outcome = ledger_.refusal(key, Code::kRejected, reason, std::move(text));
+std::optional<Outcome> WritePipeline::check_expiry(const Mutation& mutation) {
+  for (const Entry& entry : mutation.entries) {
+    const std::optional<std::int64_t> expiry = expiry_of(mutation, entry);
+    if (!expiry || *expiry > step_.wall_millis()) continue;
+    Outcome outcome =
+        ledger_.refusal(entry.key, Code::kRejected, Reason::kExpired,
+                        fmt::format("the write to '{}' expired {} ms before it could be applied",
+                                    entry.key.value(), step_.wall_millis() - *expiry));
     outcome.returned.emplace();
     return outcome;
-  };
-  for (const Entry& entry : mutation.entries) {
-    if (const auto expiry = expiry_of(mutation, entry); expiry && *expiry <= step_.wall_millis())
-      return refused(entry.key, Reason::kExpired,
-                     fmt::format("the write to '{}' expired {} ms before it could be applied",
-                                 entry.key.value(), step_.wall_millis() - *expiry));
-    const RecordPtr current = mutation.was_lost() ? ledger_.find(entry.key) : nullptr;
-    if (was_purged(current.get()) && current->version > mutation.resends->revision)
-      return refused(entry.key, Reason::kBaseLost,
-                     fmt::format("'{}' was purged, so this lost write is not applied again",
-                                 entry.key.value()));
   }
   return std::nullopt;
 }
@@ -582,7 +573,8 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_swarm(session, mutation)) return *std::move(refusal);
-  if (auto reply = check_age(mutation)) return *std::move(reply);
+  if (auto reply = resends_.check(mutation)) return *std::move(reply);
+  if (auto refusal = check_expiry(mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
   if (waiting_.blocks(mutation, turn_)) return hold(mutation);
@@ -618,8 +610,11 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
       if (owner == nullptr && handler->owns(first.key.value())) owner = handler;
   Outcome outcome = owner != nullptr ? owner->apply(session, mutation, author)
                                      : apply_to_keys(session, mutation, author);
+  resends_.note_outcome(mutation, outcome);
   for (const Entry& entry : mutation.entries) {
-    if (!outcome.changed || !is_purge(entry.op)) continue;
+    if (outcome.code != Code::kCommitted || !is_purge(entry.op)) continue;
+    resends_.note_purge(entry.key);  // also of a key that only a lost write has created
+    if (!outcome.changed) continue;
     values_.on_purged(entry.key);
     for (KeyspaceHandler* handler : handlers_)
       if (const std::vector<Key> copies = handler->on_purged(entry.key); !copies.empty())

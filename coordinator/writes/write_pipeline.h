@@ -25,6 +25,7 @@
 #include "coordinator/values/value_service.h"
 #include "coordinator/writes/dry_run.h"
 #include "coordinator/writes/key_writer.h"
+#include "coordinator/writes/resend_guard.h"
 #include "coordinator/writes/waiting_writes.h"
 #include "protocol/packed_mutations.h"
 
@@ -34,7 +35,7 @@ class WritePipeline {
  public:
   WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
                 const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs, WriteJobs& jobs,
-                ValueService& values, SpentOffers& spent_offers)
+                ValueService& values, SpentOffers& spent_offers, ResendGuard& resends)
       : step_(step),
         ledger_(ledger),
         access_(access),
@@ -45,6 +46,7 @@ class WritePipeline {
         jobs_(jobs),
         values_(values),
         spent_offers_(spent_offers),
+        resends_(resends),
         waiting_(step) {}
 
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
@@ -99,8 +101,7 @@ class WritePipeline {
                                                    const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);
-  // Answers a write that has expired, or a lost one that must not be applied again.
-  [[nodiscard]] std::optional<Outcome> check_age(const Mutation& mutation);
+  [[nodiscard]] std::optional<Outcome> check_expiry(const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_earlier_refusals(const Session& session,
                                                               const Mutation& mutation,
                                                               Seq confirmed);
@@ -119,6 +120,7 @@ class WritePipeline {
   WriteJobs& jobs_;
   ValueService& values_;
   SpentOffers& spent_offers_;
+  ResendGuard& resends_;
   WaitingWrites waiting_;
   WaitingWrites::Write write_;  // the mutation that is being processed
   // The rest of a submit keeps its place, or writers of one key would alternate write by write.

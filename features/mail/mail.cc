@@ -177,6 +177,7 @@ Metadata to_metadata(const StoredMessage& message) {
     metadata["expires_at"] = fmt::to_string(message.expires_wall_millis);
   if (message.broadcast) metadata["broadcast"] = "true";
   if (message.marked) metadata["marked"] = "true";
+  if (message.sent_earlier) metadata["sent_earlier"] = "true";
   if (!message.sent_to.empty()) metadata["sent_to"] = message.sent_to.value();
   if (message.deliveries != 0) metadata["deliveries"] = fmt::to_string(message.deliveries);
   return metadata;
@@ -193,7 +194,8 @@ StoredMessage stored_message(const Key& key, const Record& record) {
           AgentId(metadata_text(metadata, "sent_to")),
           static_cast<std::uint64_t>(
               std::max<std::int64_t>(metadata_number(metadata, "deliveries"), 0)),
-          metadata.contains("marked")};
+          metadata.contains("marked"),
+          metadata.contains("sent_earlier")};
 }
 
 Status update_profile(Profile& profile, std::string_view json) {

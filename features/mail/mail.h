@@ -81,6 +81,7 @@ struct StoredMessage {
   std::uint64_t deliveries = 0;  // only in the answer to a receive; never stored
   // Of a tombstone: it was acknowledged in a history that a restore has lost, with the message.
   bool marked = false;
+  bool sent_earlier = false;  // before the epoch in which it arrived
 };
 [[nodiscard]] Metadata to_metadata(const StoredMessage& message);
 // Also reads the tombstone of an acknowledged message, which keeps `from` and `fingerprint`.

@@ -26,7 +26,7 @@ void RequestTable::fail(RequestId request, const Error& error) {
   if (contains(request)) reply(request, error_reply(error, id_of(request)));
 }
 
-void RequestTable::abandon(bool kept, bool store_failed, bool has_left_memory) {
+void RequestTable::abandon(bool kept, bool store_failed, bool may_be_sent_or_stored) {
   const Error error{Code::kUnknown, "the agent left before the coordinator answered"};
   for (const auto& [id, request] : std::exchange<OpenRequests>(*this, {})) {
     Reply answer = error_reply(error, request.id);
@@ -38,7 +38,7 @@ void RequestTable::abandon(bool kept, bool store_failed, bool has_left_memory) {
           "restart";
       answer.body.set("maybe_kept", true);
     }
-    if (request.is_write && !request.unqueued && !kept && has_left_memory)
+    if (request.is_write && !request.unqueued && !kept && may_be_sent_or_stored)
       answer.body.set("maybe_kept", true);
     request.on_reply(answer);
   }

@@ -56,8 +56,8 @@ class RequestTable : public OpenRequests<OpenRequest> {
   void fail(RequestId request, const Error& error);
   void emit(const Json& event) const { callbacks_.on_event(event); }
   // Ends all requests after the agent has left. `kept`: its outbox is in the data directory.
-  // `has_left_memory`: a write in the outbox may have been sent or stored.
-  void abandon(bool kept, bool store_failed, bool has_left_memory);
+  // `may_be_sent_or_stored`: a write in the outbox may have been sent or stored.
+  void abandon(bool kept, bool store_failed, bool may_be_sent_or_stored);
 
  private:
   const AgentCallbacks& callbacks_;

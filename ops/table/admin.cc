@@ -160,8 +160,11 @@ Result<Reply> call_swarm_delete(ClientExecutor& executor, const Request& request
   return Reply{Json::object({{"swarm", executor.options().swarm}, {"deleted_keys", done->keys}})};
 }
 
-Result<Reply> call_resend_lost(ClientExecutor& executor, const Request& /*request*/) {
-  return executor.commit({{Key(kResendLostKey), {}, FlagOp{}, {}}});
+Result<Reply> call_resend_lost(ClientExecutor& executor, const Request& request) {
+  Entry entry{Key(kResendLostKey), {}, FlagOp{}, {}};
+  if (request.arguments.has("after"))
+    entry.expect = ExpectVersion{Revision(request.arguments.natural("after"))};
+  return executor.commit({std::move(entry)});
 }
 
 }  // namespace
@@ -196,8 +199,10 @@ std::vector<Operation> admin_rows() {
        .paged_by_offset = true},
       {.name = "resend_lost",
        .command = "agent resend",
-       .summary = "Have all agents send again the writes that the last restore has lost",
+       .summary = "Ask all agents to resend the writes lost in the last restore",
        .effect = Effect::kAdmin,
+       .parameters = {{"after", ParameterType::kNatural, "--after REVISION",
+                       "The revision of the restored backup, if the command asks for it"}},
        .cli_help =
            "Connected agents do so within a heartbeat, and the others when they return. Only\n"
            "agents with a data directory have kept their writes. Repeating it sends nothing twice.",

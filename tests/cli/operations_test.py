@@ -102,7 +102,7 @@ class Operations(ReplyCase):
         elif row["name"] in ("refused_dismiss", "refused_keep"):  # see refused_work_test.py
             self.assertIn("no such refused write", caller.run(call)[1]["text"])
         elif row["name"] == "resend_lost":  # see lost_writes_test.py
-            self.assertIn("knows of no restore", caller.run(call)[1]["text"])
+            self.assertIn("has no recorded restore", caller.run(call)[1]["text"])
         else:
             caller.ask(call)
 

@@ -89,7 +89,9 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
     case AuxTable::kAcknowledged:
       return {"1", stored_write()};
     case AuxTable::kRestores:
-      return {"latest", "\x01\x02\x01\x02\x03"};
+      return {"latest", "\x02" + word + "\x01\x01\x02\x03"};
+    case AuxTable::kResendGuard:
+      return {std::string(32, 'a'), "2"};
     case AuxTable::kReceivedVersions:
       return {"k", word + "\x01\x00"s};
     case AuxTable::kSignatures:

@@ -28,8 +28,9 @@ void try_input(const std::uint8_t* data, std::size_t size) {
   if (auto write = decode_fields<agent_core::StoredWrite>(input)) {
     const std::string encoded = encode_fields(*write);
     WAGGLE_CHECK(encode_fields(decode_fields<agent_core::StoredWrite>(encoded).value()) == encoded);
-    if (const std::optional<Mutation> mutation = write->mutation()) {
-      (void)write->purge(mutation->entries.front().key);
+    if (const std::optional<Mutation> mutation = write->mutation();
+        mutation && !mutation->entries.empty()) {
+      (void)write->purge({{mutation->entries.front().key, write->at.revision}});
       WAGGLE_CHECK(write->mutation().has_value());
     }
   }

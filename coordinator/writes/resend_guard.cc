@@ -1,0 +1,78 @@
+#include "coordinator/writes/resend_guard.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <ranges>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/hash.h"
+#include "base/parse_number.h"
+
+namespace waggle::coord {
+namespace {
+
+// A purge has the timestamp and revision 0.
+std::string guard_hash(const Key& key, Hlc hlc = {}, Revision first_commit = {}) {
+  const auto [one, other] =
+      hash128(fmt::format("{} {} {}", hlc.bits, first_commit.value(), key.value()));
+  return fmt::format("{:016x}{:016x}", one, other);
+}
+
+std::string guard_hash(const Mutation& lost) {
+  return guard_hash(lost.entries.front().key, lost.hlc, lost.resends->revision);
+}
+
+}  // namespace
+
+void ResendGuard::restore() {
+  ledger_.tables().restore_bytes(AuxTable::kResendGuard,
+                                 [this](const std::string& hash, const std::string& row) {
+                                   const auto revision = parse_number<std::uint64_t>(row);
+                                   return revision && revisions_.emplace(hash, *revision).second;
+                                 });
+}
+
+std::optional<Outcome> ResendGuard::check(const Mutation& mutation) const {
+  if (!mutation.was_lost()) return std::nullopt;
+  // A second restore may have brought back the history that the first had lost.
+  if ((mutation.resends->epoch && !ledger_.was_undone(*mutation.resends)) ||
+      revisions_.contains(guard_hash(mutation)))
+    return ledger_.unchanged();
+  for (const Entry& entry : mutation.entries) {
+    const auto purge = revisions_.find(guard_hash(entry.key));
+    if (purge == revisions_.end() || purge->second <= mutation.resends->revision) continue;
+    Outcome outcome = ledger_.refusal(
+        entry.key, Code::kRejected, Reason::kBaseLost,
+        fmt::format("'{}' was purged, so this lost write is not applied again", entry.key.value()));
+    outcome.returned.emplace();
+    return outcome;
+  }
+  return std::nullopt;
+}
+
+void ResendGuard::note_outcome(const Mutation& mutation, const Outcome& outcome) {
+  if (mutation.was_lost() && (outcome.changed || outcome.code == Code::kParked))
+    add(guard_hash(mutation));
+}
+
+void ResendGuard::note_purge(const Key& key) {
+  add(guard_hash(key));
+}
+
+void ResendGuard::add(const std::string& hash) {
+  revisions_[hash] = ledger_.head();
+  ledger_.tables().put(AuxTable::kResendGuard, hash, std::to_string(ledger_.head().value()));
+  if (revisions_.size() <= side_table(AuxTable::kResendGuard).entries) return;
+  auto ages = revisions_ | std::views::values | std::ranges::to<std::vector>();
+  const auto oldest_kept = ages.begin() + std::ssize(ages) / 4;
+  std::ranges::nth_element(ages, oldest_kept);
+  std::erase_if(revisions_, [&](const auto& row) {
+    if (row.second >= *oldest_kept) return false;
+    ledger_.tables().erase(AuxTable::kResendGuard, row.first);
+    return true;
+  });
+}
+
+}  // namespace waggle::coord
