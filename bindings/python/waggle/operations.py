@@ -1280,9 +1280,9 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.CommitReply)
     def resend_lost(
-        self,
+        self, after: int | None = None,
     ) -> R:
-        """Have all agents send again the writes that the last restore has lost."""
+        """Ask all agents to resend the writes lost in the last restore."""
         return self._call("resend_lost", locals())
 
     @returns(replies.CompactReply)

@@ -1321,7 +1321,7 @@ export abstract class Operations {
     return this.call("agent_list", { ...options });
   }
 
-  /** Have all agents send again the writes that the last restore has lost. */
+  /** Ask all agents to resend the writes lost in the last restore. */
   resendLost(
     options?: Options<"resend_lost">,
   ): Promise<Replies["resend_lost"]> {

@@ -1955,7 +1955,10 @@ export type Arguments = {
     /** Only the first N connected and N offline agents */
     limit?: number | bigint;
   };
-  resend_lost: object;
+  resend_lost: {
+    /** The revision of the restored backup, if the command asks for it */
+    after?: number | bigint;
+  };
   compact: {
     /** Discard up to this revision; agents further behind get a snapshot */
     floor?: number | bigint;
