@@ -154,11 +154,16 @@ void describe_command(Footprint& touched, const CatchUpCommand& /*catch_up*/) {
   touched.add_glob("*").hold = Footprint::Hold::kNever;
 }
 
+void describe_command(Footprint& touched, const RefusedCommand& call) {
+  if (!call.resend) return;
+  touched.add_glob("*").changes = true;
+  touched.kind = Footprint::Kind::kLocal;
+}
+
 // These touch no key.
 void describe_command(Footprint& /*touched*/, const BacklogCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const RealtimeCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const StatusCommand& /*status*/) {}
-void describe_command(Footprint& /*touched*/, const RefusedCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const UploadFailedCommand& /*failure*/) {}
 void describe_command(Footprint& /*touched*/, const ResumeCommand& /*resume*/) {}
 void describe_command(Footprint& /*touched*/, const StateReplyCommand& /*reply*/) {}

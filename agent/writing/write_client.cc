@@ -421,6 +421,9 @@ void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
       if (pending.answered || !pending.has_context || !needs_current_value(entry) ||
           is_one_of<ExpectVersion, ExpectMine>(entry.expect))
         continue;
+      if (mutation.kind == MutationKind::kAppend &&
+          std::holds_alternative<std::monostate>(entry.expect))
+        continue;  // it has no position
       const RecordPtr held = follower_.replica().find(entry.key);
       const Author author = own_author(step_.options().agent, mutation, entry);
       const Revision seen = revision_seen(mutation, entry);

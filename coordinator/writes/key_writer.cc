@@ -83,11 +83,10 @@ void check_lost_write(const Mutation& mutation, const Entry& entry, const Record
       verdict = Verdict::applies(std::nullopt);
     return;
   }
-  const bool missed = in_object
-                          ? no_effect && current == nullptr && &entry == &mutation.entries.front()
-                      : no_effect ? removes_what_was_seen(entry.op)
-                                  : !removes_all_elements(entry, current, verdict);
-  if (missed)
+  const bool misses_node = no_effect && current == nullptr && &entry == &mutation.entries.front();
+  const bool misses_part =
+      no_effect ? removes_what_was_seen(entry.op) : !removes_all_elements(entry, current, verdict);
+  if (in_object ? misses_node : misses_part)
     verdict = Verdict::conflicts(
         ConflictKind::kConcurrentUpdate,
         fmt::format("'{}' is not as this lost write found it, and another agent may still resend "

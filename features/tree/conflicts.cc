@@ -136,6 +136,8 @@ std::optional<Verdict> WriteJudge::check_value() const {
 }
 
 std::optional<Verdict> WriteJudge::check_hard_deleted() const {
+  // The node's creation may be resent later, and would then undo the deletion.
+  if (field_ == Field::kTrash && write_.mutation.was_lost()) return Verdict::nothing();
   // Without a tombstone, the deletion may have been compacted. Otherwise the fields of a new node
   // are arriving one by one, as in an import.
   const Record* const tombstone = write_.place;

@@ -207,7 +207,7 @@ std::vector<Operation> admin_rows() {
            "Connected agents do so within a heartbeat, and the others when they return. Only\n"
            "agents with a data directory have kept their writes. Repeating it sends nothing twice.",
        .call = call_resend_lost,
-       .touches = touches::nothing},
+       .touches = touches::everything},
       {.name = "compact",
        .command = "compact",
        .summary = "Discard old tombstones, and give back the disk space of deleted data",

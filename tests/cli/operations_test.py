@@ -158,7 +158,7 @@ class Operations(ReplyCase):
                 else:
                     _, token = self.prepare(row["name"])
                 example = row["cli_example"].replace("--token 7", f"--token {token}")
-                code = 5 if row["name"] == "realtime_input" else 0
+                code = {"realtime_input": 5, "resend_lost": 1}.get(row["name"], 0)
                 self.expect(code, *shlex.split(f"{row['command']} {example} --swarm staging"))
             self.restart()
 

@@ -69,7 +69,7 @@ BOOST_AUTO_TEST_CASE(a_refused_write_of_an_earlier_process_is_a_warning) {
   BOOST_TEST(take(ada->refused_writes()).empty());
 }
 
-BOOST_AUTO_TEST_CASE(refused_writes_can_be_sent_again_and_keep_their_expiry) {
+BOOST_AUTO_TEST_CASE(a_refused_write_can_be_sent_again_unless_it_has_expired) {
   const TempDirectory scratch;
   const auto hive = serve();
   AgentConfig config = member(*hive, "ada");
@@ -89,14 +89,13 @@ BOOST_AUTO_TEST_CASE(refused_writes_can_be_sent_again_and_keep_their_expiry) {
   BOOST_TEST(eventually([&] { return take(ada->refused_writes()).size() == 2; }));
 
   take(hive->clear_state("bees", "lock"));
-  BOOST_TEST(take(ada->resend_refused()).size() == 2U);
-  BOOST_TEST(!ada->flush(kPatience).has_value());
-  BOOST_TEST(take(hive->get_state("bees", "plan")).bytes == "mine");
+  BOOST_TEST(take(ada->resend_refused()).size() == 1U);
+  BOOST_TEST(eventually([&] { return take(hive->get_state("bees", "plan")).bytes == "mine"; }));
   const std::vector<KeptWrite> kept = take(ada->refused_writes());
   BOOST_TEST_REQUIRE(kept.size() == 1U);
   BOOST_TEST(kept.back().result.reason == "expired");
   BOOST_TEST(!take(hive->get_state("bees", "late")).exists);
-  BOOST_TEST(!ada->resend_refused(kept.back().number + 1).has_value());
+  BOOST_TEST(!ada->resend_refused(kept.back().number).has_value());
 }
 
 BOOST_AUTO_TEST_CASE(leaving_fails_if_the_directory_with_unsent_writes_is_gone) {

@@ -106,6 +106,19 @@ class Resending(Restores):
         self.assertCountEqual(found.pop("log"), expected.pop("log"))
         self.assertEqual(found, expected)
 
+    def test_an_append_that_was_queued_during_the_restore_applies_with_the_lost_ones(self):
+        ada = self.device("ada")
+        self.do(ada, "append", key="log", elements=["1"])
+        self.save()
+        for number in "23":
+            self.do(ada, "append", key="log", elements=[number])
+        self.kill(self.coordinator)
+        ada.send({"op": "append", "key": "log", "elements": ["4"], "id": 4})
+        ada.wait_for("queued", id=4)
+        self.lose(ada)
+        self.resend(ada)
+        self.assertEqual(self.values()["log"], list("1234"))
+
     def test_nothing_is_sent_until_somebody_decides(self):
         ada = self.device("ada")
         self.do(ada, "put", key="plan", value="good")
@@ -266,7 +279,7 @@ class Resending(Restores):
                 agent.wait_for("writes_lost")
                 self.resend(agent)
             self.assertEqual(self.values()[name], ["x", "y"])
-            self.assertEqual(len(self.kept(bob)), 1 + first)
+            self.assertEqual([one["code"] for one in self.kept(bob)], ["conflict"] * 2)
 
     def test_writes_that_are_refused_again_all_stay_listed(self):
         ada = self.device("ada")
