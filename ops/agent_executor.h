@@ -93,9 +93,9 @@ class AgentExecutor {
   [[nodiscard]] bool ready() const { return link_.ready(); }
   // False at the limit of open requests; the caller should pause.
   [[nodiscard]] bool has_capacity() const;
-  [[nodiscard]] bool idle() const {
-    return requests_.empty() && scheduler_.recovered_writes() == 0;
-  }
+  [[nodiscard]] bool idle() const { return requests_.empty() && !has_recovered_writes(); }
+  // True while writes of an earlier process, or resent ones, are unanswered.
+  [[nodiscard]] bool has_recovered_writes() const { return scheduler_.recovered_writes() > 0; }
   // True while an open read, round, claim, query or task report has time left.
   [[nodiscard]] bool has_timed_request() const;
   // Makes the timeout of direct calls start again whenever bytes have moved. Call it before any.

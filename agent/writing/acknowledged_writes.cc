@@ -9,6 +9,8 @@
 #include "agent/writing/lost_writes.h"
 #include "base/json/document_fields.h"
 #include "features/tasks/task.h"
+#include "protocol/actor.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -37,6 +39,35 @@ std::optional<Mutation> split_reported_writes(Mutation& completion, const AgentI
          write.if_version ? Expect(ExpectVersion{*write.if_version}) : Expect(),
          PutOp{write.value.content, std::move(write.value.bytes)}, metadata});
   return writes;
+}
+
+// Marks for the tasks that this agent has added, and that others have completed in the lost
+// history. Their workers may be commands, which keep nothing, or may be away.
+std::vector<Mutation> marks_of_added_tasks(const Replica& replica, const AgentId& agent,
+                                           const Welcome& welcome) {
+  std::vector<Mutation> marks;
+  for (auto next = replica.records().lower_bound(Key(std::string(kTaskKeys)));
+       next != replica.records().end() && is_task_key(next->first.value()); ++next) {
+    const Record& record = *next->second.record;
+    const Register* const document = register_in(&record);
+    if (document == nullptr ||
+        !was_skipped(welcome.lineage, welcome.revision_base, welcome.head, record.version))
+      continue;
+    const Result<Task> task = recover_task(task_id_of(next->first.value()), document->bytes);
+    if (!task || task->state != TaskState::kDone || !same_owner(task->by, agent) ||
+        task->ended_by == agent)
+      continue;
+    Json report = Json::object({{"state", "done"}});
+    if (task->result) report.set("result", *task->result);
+    marks.push_back({.incarnation = {},
+                     .seq = {},
+                     .context = {welcome.epoch, {}, {}, {}},
+                     .hlc = record.hlc,
+                     .entries = {{next->first, {}, PutOp{ContentType::kJson, report.dump()}, {}}},
+                     .fence = task->reported_under,
+                     .resends = Cursor{{}, record.version}});
+  }
+  return marks;
 }
 
 }  // namespace
@@ -196,6 +227,8 @@ void AcknowledgedWrites::check_history(const Shared& shared,
   std::vector<StoredWrite> lost = take_lost(shared, applied);
   for (StoredWrite& write : refused_.change_history(shared)) keep(std::move(write));
   const bool complete = shared(forgotten_) == forgotten_.revision;
+  if (!complete && step_.options().stored)
+    refused_.keep_lost({.at = forgotten_, .obstacle = Obstacle::kNotRetained});
   if (!complete) set_forgotten({});
   report(lost, complete);
 
@@ -215,6 +248,9 @@ void AcknowledgedWrites::check_history(const Shared& shared,
     else if (step_.options().stored)
       refused_.keep_lost(std::move(write));
   }
+  if (link_.check_can_write())
+    marks.append_range(
+        marks_of_added_tasks(follower_.replica(), step_.options().agent, link_.welcome()));
   submitter_.resend(std::move(marks));
   decisions_.clear();
   follow_decisions(link_.welcome().resend);
@@ -232,8 +268,10 @@ void AcknowledgedWrites::report(const std::vector<StoredWrite>& lost, bool compl
   event.text = fmt::format(
       "the coordinator's store was rolled back and lost {} acknowledged write{} of this agent{}{}",
       event.count(), event.count() == 1 ? "" : "s",
-      complete ? "" : ", and older ones that are no longer retained",
-      step_.options().stored && !event.writes.empty() ? "; see its refused work" : "");
+      complete ? "" : ", and older ones that it no longer has and cannot resend",
+      step_.options().stored && !event.writes.empty()
+          ? "; they are in its refused work until they are resent"
+          : "");
   step_.deliver(std::move(event));
 }
 

@@ -123,7 +123,10 @@ KeptRefusal shown_loss(std::uint64_t number, const StoredWrite& write) {
   outcome.code = Code::kStale;
   outcome.reason = Reason::kLost;
   outcome.revision = write.at.revision;
-  outcome.text = "this write was acknowledged, and then lost when the store was restored";
+  outcome.text =
+      write.obstacle == Obstacle::kNotRetained
+          ? "this agent's writes between the restored backup and this revision are lost for good"
+          : "this write was acknowledged, and then lost when the store was restored";
   KeptRefusal shown{.settled = settled};
   if (const std::optional<Mutation> mutation = write.mutation()) {
     outcome.key = mutation->entries.front().key;

@@ -34,6 +34,7 @@ std::string_view to_text(Obstacle obstacle) {
       "it was saved by an older release",
       "it has expired, or its claim has ended",
       "it was refused when it was resent",
+      "an agent keeps only the writes of two days, within 64 MiB",
   });
   return kTexts.at(std::to_underlying(obstacle));
 }
@@ -46,7 +47,7 @@ void layout(Fields& fields, StoredWrite& write) {
   fields.number(write.wall_millis);
   fields.fixed(write.lost_in);
   fields.number(write.predecessors);
-  fields.number(write.obstacle, Obstacle::kRefusedAgain);
+  fields.number(write.obstacle, Obstacle::kNotRetained);
   fields.string(write.packed);
 }
 

@@ -28,6 +28,7 @@ enum class Obstacle : std::uint8_t {
   kNotKept = 7,
   kFinal = 8,
   kRefusedAgain = 9,
+  kNotRetained = 10,  // it stands for all lost writes up to its commit
 };
 [[nodiscard]] std::string_view to_text(Obstacle obstacle);
 

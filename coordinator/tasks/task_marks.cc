@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/admission/access_control.h"
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
@@ -18,14 +19,16 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
   const Key& key = mutation.entries.front().key;
   if (const Status valid = check_task_id(id); !valid)
     return ledger_.refusal(key, Code::kRejected, Reason::kInvalid, valid.error().text);
-  if (!session.rights->covers(Act::kClaim, key.value()))
+  const auto open = active_.find(id);
+  const bool is_creator = session.rights->allows(Act::kWrite, key.value()) &&
+                          (open == active_.end() || acts_as_owner(session, open->second.by));
+  if (!is_creator && !session.rights->covers(Act::kClaim, key.value()))
     return ledger_.refusal(key, Code::kDenied, Reason::kNotAllowed,
                            fmt::format("completing '{}' needs permission to claim it", id));
   if (!was_skipped(step_.store(), ledger_.state().row(), mutation.resends->revision))
     return ledger_.refusal(key, Code::kRejected, Reason::kBaseLost,
                            fmt::format("no restore has lost a completion of the task '{}'", id));
-  if (const auto open = active_.find(id);
-      open != active_.end() && open->second.added > mutation.resends->revision &&
+  if (open != active_.end() && open->second.added > mutation.resends->revision &&
       std::cmp_greater(open->second.added_wall_millis, mutation.hlc.millis()))
     return ledger_.refusal(key, Code::kRejected, Reason::kBaseLost,
                            fmt::format("another task '{}' was added after the restore", id));

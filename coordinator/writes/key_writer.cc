@@ -89,8 +89,7 @@ void check_lost_write(const Mutation& mutation, const Entry& entry, const Record
   if (in_object ? misses_node : misses_part)
     verdict = Verdict::conflicts(
         ConflictKind::kConcurrentUpdate,
-        fmt::format("'{}' is not as this lost write found it, and another agent may still resend "
-                    "a write to it; read the key and write again",
+        fmt::format("'{}' is not as the write had found it; read the key and write again",
                     entry.key.value()));
 }
 

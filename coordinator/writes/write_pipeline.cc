@@ -611,6 +611,11 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   Outcome outcome = owner != nullptr ? owner->apply(session, mutation, author)
                                      : apply_to_keys(session, mutation, author);
   resends_.note_outcome(mutation, outcome);
+  if (mutation.was_lost() && outcome.code == Code::kConflict)
+    outcome.text =
+        "this lost write may have built on another agent's, so it can help to resend it "
+        "again after that one: " +
+        outcome.text;
   for (const Entry& entry : mutation.entries) {
     if (outcome.code != Code::kCommitted || !is_purge(entry.op)) continue;
     resends_.note_purge(entry.key);  // also of a key that only a lost write has created

@@ -278,7 +278,10 @@ void DeliveryReporter::on(const CommandFailed& failure) {
 }
 
 void DeliveryReporter::on(const WriteSettled& settled) {
-  if (!settled.request) scheduler_.on_recovered_write_settled();
+  if (!settled.request) {
+    scheduler_.on_recovered_write_settled();
+    link_.note_transfer();
+  }
   OpenRequest* const request = requests_.find(settled.request);
   const bool mismatch = request != nullptr && settled.outcome.reason == Reason::kTypeMismatch;
   Reply answer{{}, settled.outcome.code, settled.outcome.text};

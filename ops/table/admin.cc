@@ -205,7 +205,8 @@ std::vector<Operation> admin_rows() {
                        "The revision of the restored backup, if the command asks for it"}},
        .cli_help =
            "Connected agents do so within a heartbeat, and the others when they return. Only\n"
-           "agents with a data directory have kept their writes. Repeating it sends nothing twice.",
+           "agents with a data directory keep their writes, for two days and within 64 MiB.\n"
+           "Repeating it sends nothing twice. What does not return stays in their refused_list.",
        .call = call_resend_lost,
        .touches = touches::everything},
       {.name = "compact",

@@ -56,6 +56,13 @@ class LossesTest(Case):
         [write] = self.offline().refused_list().writes
         self.assertEqual((write["key"], write["returned"]["value"]), ("note/unseen", 2))
 
+    def test_closing_waits_for_the_writes_of_an_earlier_run(self):
+        with self.offline() as ada:
+            for _ in range(3000):
+                ada.nowait.incr("n")
+        self.join(data=self.data).close()
+        self.assertEqual(self.out("state", "get", "n").strip(), "3000")
+
     def test_an_export_keeps_every_digit_of_a_counter(self):
         ada = self.join()
         ada.incr("cost", "12.5333333333333333")

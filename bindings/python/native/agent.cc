@@ -314,7 +314,7 @@ class NativeAgent : public ProcessBound {
 
   [[nodiscard]] bool writing() {
     const CallGate::Pass pass(gate_);
-    return is_open() && calls_->writing();
+    return is_open() && (calls_->writing() || executor_->has_recovered_writes());
   }
 
  private:

@@ -281,6 +281,20 @@ class Resending(Restores):
             self.assertEqual(self.values()[name], ["x", "y"])
             self.assertEqual([one["code"] for one in self.kept(bob)], ["conflict"] * 2)
 
+    def test_writes_that_were_no_longer_kept_leave_an_entry(self):
+        ada = self.device("ada")
+        self.do(ada, "put", key="other", value=1)
+        self.save()
+        for number in range(70):
+            self.do(ada, "put", key="scan", value=f"{number:1000000}")
+        self.lose(ada)
+        self.out("agent", "resend")
+        self.until(lambda: "scan" in self.out("state", "ls"), "the resend")
+        self.settle(ada)
+        [entry] = self.kept(ada)
+        self.assertIn("lost for good", entry["text"])
+        self.assertIn("64 MiB", entry["cannot_resend"])
+
     def test_writes_that_are_refused_again_all_stay_listed(self):
         ada = self.device("ada")
         self.do(ada, "put", key="other", value=1)
@@ -352,6 +366,20 @@ class Marks(Restores):
         self.resend(worker)
         self.assertEqual((self.stage("t"), self.values()), ("done", {"other": 1, "receipt": 7}))
         self.assertEqual(self.kept(lead) + self.kept(worker), [])
+
+    def test_the_creator_repeats_the_completions_of_commands(self):
+        lead = self.device("lead")
+        self.do(lead, "task_add", title="pay", task_id="before")
+        self.save()
+        self.do(lead, "task_add", title="pay", task_id="after")
+        self.out("task", "run", "--keep-output", "--", "echo", "42")
+        self.do(lead, "task_add", title="pay", task_id="open")
+        self.lose(lead)
+        self.resend(lead)
+        self.assertEqual([self.stage(task) for task in ("before", "after", "open")],
+                         ["done", "done", "ready"])
+        self.assertEqual(self.json("task", "show", "before")["result"], 42)
+        self.assertEqual(self.kept(lead), [])
 
     def test_new_work_with_the_same_id_is_not_taken_for_finished(self):
         bob = self.device("bob")
