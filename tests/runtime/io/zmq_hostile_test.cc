@@ -320,7 +320,7 @@ BOOST_AUTO_TEST_CASE(a_peer_that_reads_slowly_gets_everything_in_order) {
 }
 
 BOOST_AUTO_TEST_CASE(the_slowest_goes_when_all_queues_together_are_too_large) {
-  Scene scene({.listen = {}, .peer_send_messages = 1, .all_queue_bytes = 4u << 20});
+  Scene scene({.listen = {}, .peer_send_messages = 1, .all_queue_bytes = 32u << 20});
   Raw large(scene.raw, ZMQ_DEALER);
   Raw small(scene.raw, ZMQ_DEALER);
   std::vector<PeerId> peers;
@@ -332,9 +332,9 @@ BOOST_AUTO_TEST_CASE(the_slowest_goes_when_all_queues_together_are_too_large) {
     peers.push_back(scene.coordinator.wait_for<Malformed>().peer);
   }
   const MessagePtr message = large_of(500'000);
-  // Until a few frames wait for the first; then the second until one of them goes.
+  // Until more waits for the first than the kernel can take later; then the second until one goes.
   const auto& counters = scene.coordinator.transport->counters();
-  for (int i = 0; i < 2'000 && counters.bytes_queued < 1'000'000; ++i) {
+  for (int i = 0; i < 2'000 && counters.bytes_queued < 10'000'000; ++i) {
     scene.coordinator.transport->send(SendTo{peers[0], message});
   }
   BOOST_REQUIRE(counters.peers_queued == 1u);
