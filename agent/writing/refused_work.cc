@@ -364,6 +364,8 @@ Result<std::vector<KeptRefusal>> RefusedWork::run(const RefusedCommand& call) {
     recent_.erase(refusal);
     return std::vector{describe(number)};
   }
+  if (Status allowed = link_.check_can_write(); call.resend && !allowed)
+    return std::unexpected(allowed.error());
   const std::uint64_t named = call.resend.value_or(call.dismiss);
   if (named != 0 && !refusals_.contains(named) && !lost_.all().contains(named)) return not_found();
   if (!call.resend && named == 0) return list();
@@ -373,7 +375,6 @@ Result<std::vector<KeptRefusal>> RefusedWork::run(const RefusedCommand& call) {
     remove(named);
     return affected;
   }
-  if (Status allowed = link_.check_can_write(); !allowed) return std::unexpected(allowed.error());
   for (WriteTable* table : {&lost_, &refused_writes_})
     resend(
         *table, [&](std::uint64_t number, const auto&) { return named == 0 || number == named; },

@@ -71,8 +71,7 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
   return outcome;
 }
 
-// The record of an ended task is deleted after a while, after which its tombstone shows that it
-// ended.
+// Once the record of an ended task is deleted, its tombstone shows that it ended.
 bool TaskService::has_ended_since(const Mutation& addition, const std::string& id) const {
   const RecordPtr record = addition.was_lost() ? ledger_.find(task_key(id)) : nullptr;
   return record && record->version > addition.resends->revision &&

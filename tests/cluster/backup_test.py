@@ -138,6 +138,20 @@ class Backup(MoveCase):
             self.node(f"from-{file}")
             self.check_swarms()
 
+    def test_an_agent_resends_what_a_restore_has_lost(self):
+        old = self.start_with_swarms()
+        self.save()
+        ada = self.attached_agent("ada", "--data", "ada")
+        ada.ask(op="incr", key="n", amount=5)
+        ada.end()
+        self.stop(old)
+        self.use_new_database()
+        self.restore()
+        self.node("new")
+        self.out("agent", "resend")
+        self.attached_agent("ada", "--data", "ada").wait_for("settled", again=True, ok=True)
+        self.assertEqual(self.get("n").strip(), "5")
+
     def test_no_node_joins_after_a_killed_restore_until_it_is_repeated(self):
         self.stop(self.start_with_swarms())
         self.save()

@@ -210,7 +210,7 @@ class Messages(ReplyCase):
         ada, bob, eve = map(self.attached_agent, ("ada", "bob", "eve"))
         call(ada, "message_send", to="bob", body=1, message_id="m")
         call(bob, "message_ack", message_id="m")
-        call(ada, "message_send", to="bob", body=2, message_id="brief", ttl="1ms")
+        call(ada, "message_send", to="bob", body=2, message_id="brief", ttl="2s")
         self.until(lambda: bodies(call(bob, "message_receive")) == [], "it expires")
         for sender, used in ((eve, "m"), (ada, "m"), (eve, "brief")):
             refused = call(sender, "message_send", to="bob", body=3, message_id=used)

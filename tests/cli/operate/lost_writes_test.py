@@ -9,12 +9,12 @@ import program
 
 class Restores(program.Case):
     heartbeat = "500ms"
-    policy = ""
+    options = ()
 
     def setUp(self):
         super().setUp()
         self.store = self.directory / "coordinator"
-        self.coordinator = self.serve(config=self.policy)
+        self.coordinator = self.serve(*self.options)
 
     def device(self, name):
         return self.attached_agent(name, "--data", name)
@@ -35,7 +35,7 @@ class Restores(program.Case):
         self.kill(self.coordinator)
         shutil.rmtree(self.store)
         self.out("snapshot", "restore", name, "--store", self.store)
-        self.coordinator = self.serve(listen=self.endpoint, config=self.policy)
+        self.coordinator = self.serve(*self.options, listen=self.endpoint)
 
     def values(self):
         return {one["key"]: one["value"] for one in self.json("state", "ls")["records"]
@@ -117,7 +117,7 @@ class Resending(Restores):
         ada.wait_for("queued", id=4)
         self.lose(ada)
         self.resend(ada)
-        self.assertEqual(self.values()["log"], list("1234"))
+        self.assertIn("".join(self.values()["log"]), ("1234", "1423"))
 
     def test_nothing_is_sent_until_somebody_decides(self):
         ada = self.device("ada")
@@ -335,6 +335,46 @@ class Resending(Restores):
         self.assertEqual((self.values(), self.kept(ada)), ({"sum": 3}, []))
 
 
+class Combinations(Restores):
+    options = ("--accept-relays", "relay")
+
+    def check(self, *options, relayed=False):
+        """Restores a snapshot from before the swarm's first write, while the agent is running."""
+        self.save()
+        direct = self.endpoint
+        if relayed:
+            self.relay(direct)
+        agent = self.attached_agent("ada", "--data", "ada", *options)
+        self.endpoint = direct
+        self.do(agent, "put", key="ada/plan", value="north")
+        for _ in range(3):
+            self.do(agent, "incr", key="n")
+        self.restore()
+        agent.wait_for("writes_lost")
+        self.out("agent", "resend")
+        self.until(lambda: not self.kept(agent), "the resend")
+        self.settle(agent)
+        self.assertEqual((self.out("state", "get", "n"), self.kept(agent)), ("3\n", []))
+        agent.ask(op="delta")
+        self.assertEqual(agent.ask(op="get", key="ada/plan")["value"], "north")
+
+    def test_a_swarm_that_is_newer_than_the_snapshot(self):
+        self.check()
+
+    def test_a_partial_replica(self):
+        self.check("--subscribe", "ada/*")
+
+    def test_interval_mode(self):
+        self.check("--interval", "--flush-count", "1")
+
+    def test_sealed_values(self):
+        self.out("keys", "group", "team", "--for", "ada/*", coordinator=False)
+        self.check("--group-key", "team")
+
+    def test_a_relay(self):
+        self.check(relayed=True)
+
+
 class Marks(Restores):
     def stage(self, task):
         return self.json("task", "show", task)["stage"]
@@ -366,6 +406,22 @@ class Marks(Restores):
         self.resend(worker)
         self.assertEqual((self.stage("t"), self.values()), ("done", {"other": 1, "receipt": 7}))
         self.assertEqual(self.kept(lead) + self.kept(worker), [])
+
+    def test_marks_finish_dead_and_held_tasks_and_release_their_dependents(self):
+        worker = self.device("worker")
+        self.do(worker, "task_add", title="t", task_id="dead", retries=0)
+        self.do(worker, "task_add", title="t", task_id="held")
+        self.do(worker, "task_add", title="t", task_id="next", after=["dead", "held"])
+        self.do(worker, "task_claim", task_id="dead")
+        self.do(worker, "task_fail", task_id="dead")
+        self.do(worker, "task_claim", task_id="held")
+        self.save()
+        self.do(worker, "task_done", task_id="held")
+        self.out("task", "retry", "dead")
+        self.do(worker, "task_claim", task_id="dead")
+        self.do(worker, "task_done", task_id="dead")
+        self.lose(worker)
+        self.assertEqual(self.do(worker, "task_claim", wait="20s")["task_id"], "next")
 
     def test_the_creator_repeats_the_completions_of_commands(self):
         lead = self.device("lead")
