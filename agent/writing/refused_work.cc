@@ -200,7 +200,8 @@ RefusedWork::RefusedWork(Step& step, const SessionLink& link, const Outbox& outb
                                 Result<KeptRefusal> write = decode_fields<KeptRefusal>(row);
                                 if (!write) return false;
                                 refusal_bytes_ += refusal_bytes(*write);
-                                refusals_.emplace(write->number, *std::move(write));
+                                const std::uint64_t number = write->number;
+                                refusals_.emplace(number, *std::move(write));
                                 return true;
                               });
   WriteTable::restore(step, AuxTable::kResendable, [this](std::uint64_t number, StoredWrite write) {

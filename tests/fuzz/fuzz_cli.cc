@@ -24,6 +24,7 @@
 #include "ops/op_words.h"
 #include "ops/whole_values.h"
 #include "protocol/shape.h"
+#include "runtime/request_client.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
 
@@ -129,6 +130,8 @@ void try_words(std::string_view text) {
   }
   if (const auto bytes = parse_size(text); told(bytes)) (void)size_text(*bytes);
   (void)told(field_path(text));
+  const Revision base = backlog_base(text);
+  WAGGLE_CHECK(backlog_base(backlog_cursor({Epoch(1), Revision(2)}, base)) == base);
   for (const std::string_view kind : {"", "integer", "natural", "real", "bytes"}) {
     const Result<Scalar> scalar = scalar_of(std::string(text), kind);
     if (told(scalar)) WAGGLE_CHECK(checked(*scalar) == *scalar, "a scalar that can't be compared");

@@ -61,11 +61,7 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
   }
   const TaskState was = before == tasks_.end() ? TaskState::kOpen : before->second.state;
   const std::optional<TaskReport> report = report_of(by);
-  if (by != nullptr && by->was_lost()) {
-    if (task->state != TaskState::kDone || was == TaskState::kDone || was == TaskState::kCancelled)
-      found("tasks", fmt::format("{} was {}, and a mark made it {}", id, to_text(was),
-                                 to_text(task->state)));
-  } else if (before == tasks_.end()) {
+  if (before == tasks_.end()) {
     settings_.take_added(*task, tasks_, found);
     if ((by == nullptr && task->by.value() != kCoordinatorName) ||
         task->state != TaskState::kOpen || task->attempts != 0)

@@ -135,7 +135,8 @@ class Resending(Restores):
         self.assertEqual(self.values(), {"plan": "good"})
         ada.ask(op="refused_dismiss", number=plan["number"])
         ada.ask(op="refused_resend", number=counter["number"])
-        self.assertEqual(ada.ask(op="refused_resend", number=counter["number"])["code"], "not_found")
+        again = ada.ask(op="refused_resend", number=counter["number"])
+        self.assertEqual(again["code"], "not_found")
         self.out("agent", "resend")
         self.settle(ada)
         self.assertEqual(self.values(), {"plan": "good", "n": 5})
@@ -247,7 +248,8 @@ class Resending(Restores):
         self.restore()
         self.out("agent", "resend")
         self.kill(self.coordinator)
-        shutil.copytree(self.store, self.directory / "copy", ignore=shutil.ignore_patterns("*.sock"))
+        shutil.copytree(self.store, self.directory / "copy",
+                        ignore=shutil.ignore_patterns("*.sock"))
         self.coordinator = self.serve(listen=self.endpoint)
         ada = self.device("ada")
         self.do(ada, "incr", key="n")
@@ -450,7 +452,8 @@ class Marks(Restores):
         self.out("task", "add", "new", "--id", "t")
         self.out("message", "send", "bob", "new", "--id", "m")
         bob = self.device("bob")
-        self.assertEqual([one["body"] for one in bob.ask(op="message_receive")["messages"]], ["new"])
+        self.assertEqual([one["body"] for one in bob.ask(op="message_receive")["messages"]],
+                         ["new"])
         self.assertEqual(self.stage("t"), "ready")
 
     def test_an_acknowledged_message_is_not_delivered_again(self):
