@@ -21,6 +21,12 @@ constexpr std::uint64_t kForgottenRow = 0;
 constexpr std::size_t kNumbersKept = 1'024;
 constexpr std::size_t kMarkBytesKept = std::size_t{4} << 20;
 
+Cursor cursor_at(const Welcome& welcome, Revision revision) {
+  const auto end = std::ranges::find_if(welcome.lineage,
+                                        [&](const EpochEnd& one) { return revision <= one.last; });
+  return {end != welcome.lineage.end() ? end->epoch : welcome.epoch, revision};
+}
+
 // Takes the "writes" out of a completion. A restore may be meant to undo them, like any others.
 std::optional<Mutation> split_reported_writes(Mutation& completion, const AgentId& worker) {
   auto* const put = std::get_if<PutOp>(&completion.entries.front().op);
@@ -112,16 +118,15 @@ bool AcknowledgedWrites::filter(Delivery& delivery) {
 
 void AcknowledgedWrites::note_outcome(const Pending& write, const Outcome& outcome) {
   const bool parked = outcome.code == Code::kParked;
-  if (!outcome.changed && !parked && (outcome.code != Code::kDuplicate || write.withdrawn()))
-    return;
+  const bool applied_earlier = outcome.code == Code::kDuplicate
+                                   ? !write.withdrawn()
+                                   : outcome.code == Code::kCommitted && write.mutation.was_lost();
+  if (!outcome.changed && !parked && !applied_earlier) return;
   // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
-  const Lineage& lineage = link_.welcome().lineage;
-  const auto made_in = std::ranges::find_if(
-      lineage, [&](const EpochEnd& end) { return outcome.revision <= end.last; });
   // Parking makes no revision, so the write may be missing from a backup that has its head.
   StoredWrite stored{.id = {write.mutation.incarnation, write.mutation.seq},
-                     .at = {made_in == lineage.end() || parked ? link_.epoch() : made_in->epoch,
-                            parked ? outcome.revision.next() : outcome.revision}};
+                     .at = parked ? Cursor{link_.epoch(), outcome.revision.next()}
+                                  : cursor_at(link_.welcome(), outcome.revision)};
   if (!finishes_work(write.mutation) || step_.options().remote_application) {
     if (step_.options().stored) stored.set(write.mutation);
     return keep(std::move(stored));
@@ -202,7 +207,8 @@ std::vector<StoredWrite> AcknowledgedWrites::take_lost(const Shared& shared,
     if (std::ranges::any_of(applied, [&](const OwnThrough& through) {
           return through.incarnation == write.id.incarnation && through.seq >= write.id.seq;
         })) {
-      write.at.revision = shared(write.at);
+      const Revision kept = shared(write.at);
+      write.at = cursor_at(link_.welcome(), kept ? kept : link_.welcome().head);
       return true;
     }
     lost.push_back(std::move(write));

@@ -71,7 +71,7 @@ Result<Revision> Restores::chosen_restore(const Entry& request) const {
                                state_.kept_through.value())
                          : fmt::format("swarm '{}' has no recorded restore", ledger_.id().value());
   if (!lineage.empty())
-    text += fmt::format("; if a file copy was just put back, pass --after {}",
+    text += fmt::format("; if a file copy or a cluster was just restored, pass --after {}",
                         lineage.back().last.value());
   return failed(Code::kRejected, std::move(text));
 }

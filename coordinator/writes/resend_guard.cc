@@ -13,15 +13,19 @@
 namespace waggle::coord {
 namespace {
 
-// A purge has the timestamp and revision 0.
-std::string guard_hash(const Key& key, Hlc hlc = {}, Revision first_commit = {}) {
-  const auto [one, other] =
-      hash128(fmt::format("{} {} {}", hlc.bits, first_commit.value(), key.value()));
+std::string guard_hash(const std::string& text) {
+  const auto [one, other] = hash128(text);
   return fmt::format("{:016x}{:016x}", one, other);
 }
 
-std::string guard_hash(const Mutation& lost) {
-  return guard_hash(lost.entries.front().key, lost.hlc, lost.resends->revision);
+std::string purge_hash(const Key& key) {
+  return guard_hash("purge " + key.value());
+}
+
+// A duplicate knows only an upper bound of its revision, so the revision alone is not unique.
+std::string write_hash(const AgentId& agent, const Mutation& lost) {
+  return guard_hash(fmt::format("{} {} {} {}", lost.hlc.bits, lost.resends->revision.value(),
+                                agent.value(), lost.entries.front().key.value()));
 }
 
 }  // namespace
@@ -34,14 +38,14 @@ void ResendGuard::restore() {
                                  });
 }
 
-std::optional<Outcome> ResendGuard::check(const Mutation& mutation) const {
+std::optional<Outcome> ResendGuard::check(const AgentId& agent, const Mutation& mutation) const {
   if (!mutation.was_lost()) return std::nullopt;
   // A second restore may have brought back the history that the first had lost.
   if ((mutation.resends->epoch && !ledger_.was_undone(*mutation.resends)) ||
-      revisions_.contains(guard_hash(mutation)))
+      revisions_.contains(write_hash(agent, mutation)))
     return ledger_.unchanged();
   for (const Entry& entry : mutation.entries) {
-    const auto purge = revisions_.find(guard_hash(entry.key));
+    const auto purge = revisions_.find(purge_hash(entry.key));
     if (purge == revisions_.end() || purge->second <= mutation.resends->revision) continue;
     Outcome outcome = ledger_.refusal(
         entry.key, Code::kRejected, Reason::kBaseLost,
@@ -52,13 +56,14 @@ std::optional<Outcome> ResendGuard::check(const Mutation& mutation) const {
   return std::nullopt;
 }
 
-void ResendGuard::note_outcome(const Mutation& mutation, const Outcome& outcome) {
+void ResendGuard::note_outcome(const AgentId& agent, const Mutation& mutation,
+                               const Outcome& outcome) {
   if (mutation.was_lost() && (outcome.changed || outcome.code == Code::kParked))
-    add(guard_hash(mutation));
+    add(write_hash(agent, mutation));
 }
 
 void ResendGuard::note_purge(const Key& key) {
-  add(guard_hash(key));
+  add(purge_hash(key));
 }
 
 void ResendGuard::add(const std::string& hash) {

@@ -17,8 +17,8 @@ class ResendGuard final : public SwarmService {
   explicit ResendGuard(Ledger& ledger) : ledger_(ledger) {}
 
   // Returns the outcome of a lost write that must not be applied.
-  [[nodiscard]] std::optional<Outcome> check(const Mutation& mutation) const;
-  void note_outcome(const Mutation& mutation, const Outcome& outcome);
+  [[nodiscard]] std::optional<Outcome> check(const AgentId& agent, const Mutation& mutation) const;
+  void note_outcome(const AgentId& agent, const Mutation& mutation, const Outcome& outcome);
   void note_purge(const Key& key);
 
   void restore() override;

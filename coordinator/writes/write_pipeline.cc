@@ -573,7 +573,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_swarm(session, mutation)) return *std::move(refusal);
-  if (auto reply = resends_.check(mutation)) return *std::move(reply);
+  if (auto reply = resends_.check(session.agent, mutation)) return *std::move(reply);
   if (auto refusal = check_expiry(mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
@@ -610,7 +610,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
       if (owner == nullptr && handler->owns(first.key.value())) owner = handler;
   Outcome outcome = owner != nullptr ? owner->apply(session, mutation, author)
                                      : apply_to_keys(session, mutation, author);
-  resends_.note_outcome(mutation, outcome);
+  resends_.note_outcome(session.agent, mutation, outcome);
   if (mutation.was_lost() && outcome.code == Code::kConflict)
     outcome.text =
         "this lost write may have built on another agent's, so it can help to resend it "

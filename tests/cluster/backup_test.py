@@ -148,7 +148,8 @@ class Backup(MoveCase):
         self.use_new_database()
         self.restore()
         self.node("new")
-        self.out("agent", "resend")
+        revision = self.expect(1, "agent", "resend").stderr.split("--after ")[-1].strip()
+        self.out("agent", "resend", "--after", revision)
         self.attached_agent("ada", "--data", "ada").wait_for("settled", again=True, ok=True)
         self.assertEqual(self.get("n").strip(), "5")
 

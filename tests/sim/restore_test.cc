@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -140,7 +141,10 @@ BOOST_AUTO_TEST_CASE(one_decision_after_each_restore_brings_back_every_write_exa
   const char* const wanted = std::getenv("WAGGLE_RESTORE_SEEDS");
   const std::uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 40;
   std::size_t lost = 0;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  // In these, lost writes of two agents have the same timestamp and revision.
+  std::set<std::uint64_t> all = {323, 461};
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) all.insert(seed);
+  for (const std::uint64_t seed : all) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       Fleet fleet(seed);
       for (int step = 0; step < 120; ++step) fleet.step();
