@@ -138,7 +138,7 @@ inline constexpr const char* kExpiredAfter = "expired_after_ms";
 }
 
 // The metadata entry of a tombstone that a purge has left.
-inline constexpr const char* kPurged = "purged";
+inline constexpr const char* kPurged = "~purged";
 [[nodiscard]] inline bool was_purged(const Record* record) {
   return record != nullptr && !record->live() && record->metadata.contains(kPurged);
 }
