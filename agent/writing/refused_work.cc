@@ -212,6 +212,10 @@ RefusedWork::RefusedWork(Step& step, const SessionLink& link, const Outbox& outb
 
 // ---- keeping -----------------------------------------------------------------------------------
 
+std::size_t RefusedWork::Recent::bytes() const {
+  return refusal_bytes(shown) + write.packed.size();
+}
+
 bool RefusedWork::filter(Delivery& delivery) {
   const auto* settled = get_if<WriteSettled>(&delivery);
   if (settled == nullptr) return true;
@@ -219,8 +223,6 @@ bool RefusedWork::filter(Delivery& delivery) {
   if (code == Code::kCommitted || code == Code::kDuplicate || code == Code::kParked) return true;
   const Pending* const pending = outbox_.find(settled->incarnation, settled->seq);
   if (pending == nullptr) return true;
-  Recent refusal{shown_refusal(pending->mutation, *settled, !pending->intent.patch.empty()),
-                 for_resending(*pending, settled->outcome)};
   // The lost writes have room for all that one restore can bring, and the refusals do not.
   if (pending->mutation.was_lost() &&
       (2 * refusals_.size() >= kRefusalsMax ||
@@ -232,26 +234,28 @@ bool RefusedWork::filter(Delivery& delivery) {
     keep_lost(std::move(write));
     return true;
   }
+  Recent refusal{shown_refusal(pending->mutation, *settled, !pending->intent.patch.empty()),
+                 for_resending(*pending, settled->outcome)};
   if (!settled->request) {
     keep(std::move(refusal));
     return true;
   }
   refusal.write.id = {settled->incarnation, settled->seq};
-  recent_bytes_ += refusal_bytes(recent_.emplace_back(std::move(refusal)).shown);
+  recent_bytes_ += recent_.emplace_back(std::move(refusal)).bytes();
   for (; recent_bytes_ > kRecentRefusalBytes; recent_.pop_front())
-    recent_bytes_ -= refusal_bytes(recent_.front().shown);
+    recent_bytes_ -= recent_.front().bytes();
   return true;
 }
 
 StoredWrite RefusedWork::for_resending(const Pending& write, const Outcome& outcome) const {
-  Mutation mutation = write.mutation;
   if (outcome.changed || outcome.code == Code::kUnknown)
     return {.obstacle = Obstacle::kMayHaveApplied};
   if (outcome.reason == Reason::kExpired || outcome.reason == Reason::kStaleToken)
     return {.obstacle = Obstacle::kFinal};
-  StoredWrite stored{.obstacle = own_obstacle(mutation)};
+  StoredWrite stored{.obstacle = own_obstacle(write.mutation)};
   if (stored.obstacle != Obstacle::kNone) return stored;
-  if (needs_predecessors(mutation)) return {.obstacle = Obstacle::kPositions};
+  if (needs_predecessors(write.mutation)) return {.obstacle = Obstacle::kPositions};
+  Mutation mutation = write.mutation;
   stored.obstacle = rebase(mutation, {link_.epoch(), link_.shared_with(newest_base(mutation))});
   if (!mutation.resends) mutation.resends.emplace();
   stored.set(mutation);

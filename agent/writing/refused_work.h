@@ -47,6 +47,7 @@ class RefusedWork final : public Service, private DeliveryFilter {
   struct Recent {
     KeptRefusal shown;
     StoredWrite write;
+    [[nodiscard]] std::size_t bytes() const;
   };
 
   bool filter(Delivery& delivery) override;
