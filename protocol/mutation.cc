@@ -47,6 +47,12 @@ bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& ne
          is_plain_commit(first) && is_plain_commit(next);
 }
 
+bool includes_write(const std::vector<OwnThrough>& lines, const OwnThrough& write) {
+  return std::ranges::any_of(lines, [&](const OwnThrough& line) {
+    return line.incarnation == write.incarnation && write.seq <= line.seq;
+  });
+}
+
 std::optional<std::int64_t> expiry_of(const Mutation& mutation, const Entry& entry) {
   return entry.expires_millis.transform([&](std::int64_t millis) {
     return static_cast<std::int64_t>(mutation.hlc.millis()) +

@@ -132,6 +132,8 @@ struct Mutation {
 // Changes the timestamp, but not the time at which the mutation expires.
 void restamp(Mutation& mutation, Hlc hlc);
 
+// True if one of the lines of writes reaches this write.
+[[nodiscard]] bool includes_write(const std::vector<OwnThrough>& lines, const OwnThrough& write);
 [[nodiscard]] bool has_dependencies(const std::vector<Entry>& entries);
 
 // The revision at which the writer had seen the entry's key, in the epoch of the context.

@@ -45,7 +45,7 @@ class OwnView {
   static void apply(const AgentId& agent, const Key& key, const Mutation& write, Shown& shown);
 
   std::vector<const Mutation*> writes_;
-  std::size_t compared_ = 0;  // so many of them are known to be those in `remembered_`
+  std::size_t compared_ = 0;  // the number of writes that are known to match `remembered_`
   std::optional<Shown> remembered_;
 };
 

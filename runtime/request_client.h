@@ -180,5 +180,7 @@ class RequestClient {
 // cursor.
 [[nodiscard]] std::string backlog_cursor(const Cursor& cursor, Revision base);
 [[nodiscard]] Revision backlog_base(std::string_view cursor);
+// Reads either form, unless its epoch is shortened or left out.
+[[nodiscard]] std::optional<Cursor> parse_full_cursor(std::string_view text);
 
 }  // namespace waggle

@@ -30,6 +30,15 @@ std::string backlog_cursor(const Cursor& cursor, Revision base) {
   return base ? text.insert(text.find('@'), fmt::format(".{}", base.value())) : text;
 }
 
+std::optional<Cursor> parse_full_cursor(std::string_view text) {
+  const std::size_t at = text.find('@');
+  if (at == std::string_view::npos) return std::nullopt;
+  const auto epoch = parse_hex_id(text.substr(0, text.find_first_of(".@")));
+  const auto revision = parse_number<std::uint64_t>(text.substr(at + 1));
+  if (!epoch || *epoch == 0 || !revision || *revision > limits::kNumberMax) return std::nullopt;
+  return Cursor{Epoch(*epoch), Revision(*revision)};
+}
+
 Revision backlog_base(std::string_view cursor) {
   const std::size_t dot = cursor.find('.');
   const std::size_t at = cursor.find('@');

@@ -204,9 +204,7 @@ std::vector<StoredWrite> AcknowledgedWrites::take_lost(const Shared& shared,
   // Returns false if the write is lost. A duplicate and a parked write do not know their revisions
   // exactly, so the coordinator's record of this writer corrects them.
   const auto check = [&](StoredWrite& write) {
-    if (std::ranges::any_of(applied, [&](const OwnThrough& through) {
-          return through.incarnation == write.id.incarnation && through.seq >= write.id.seq;
-        })) {
+    if (includes_write(applied, write.id)) {
       const Revision kept = shared(write.at);
       write.at = cursor_at(link_.welcome(), kept ? kept : link_.welcome().head);
       return true;

@@ -475,10 +475,7 @@ void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
   step_.count("epochs_changed");
   outbox_.forget_decisions(step_.rows());
   renumber([&](const Pending& pending) {
-    return std::ranges::none_of(applied, [&](const OwnThrough& through) {
-      return through.incarnation == pending.mutation.incarnation &&
-             pending.mutation.seq <= through.seq;
-    });
+    return !includes_write(applied, {pending.mutation.incarnation, pending.mutation.seq});
   });
 }
 

@@ -34,6 +34,12 @@ bool is_blind(const Entry& entry, const Follower& follower) {
          std::holds_alternative<std::monostate>(entry.expect);
 }
 
+bool has_room(const Outbox& outbox, std::size_t writes, std::size_t bytes) {
+  return outbox.unanswered() + writes <= limits::kOutboxEntries + outbox.resends() &&
+         outbox.size() + writes <= 2 * limits::kOutboxEntries + outbox.resends() &&
+         outbox.bytes() + bytes <= limits::kOutboxBytes;
+}
+
 // Such a write is sent again after a restore.
 bool is_unanswered(const Writer& writer, const Outbox& outbox) {
   const Pending* const write = outbox.find(writer.incarnation, writer.seq);
@@ -99,9 +105,7 @@ void WriteClient::write(const WriteCommand& command, const WriteOptions& options
 
 Status WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
   if (Status valid = check(command.entries); !valid) return std::unexpected(valid.error());
-  if (outbox_.unanswered() >= limits::kOutboxEntries + outbox_.resends() ||
-      outbox_.bytes() >= limits::kOutboxBytes ||
-      outbox_.size() >= 2 * limits::kOutboxEntries + outbox_.resends())
+  if (!has_room(outbox_, 1, 1))
     return failed(Code::kOverloaded,
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
@@ -220,16 +224,14 @@ Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, Fen
   // Upper bounds of what the outbox counts besides keys and values.
   constexpr std::size_t kWriteOverhead = 2'048;
   constexpr std::size_t kEntryOverhead = 128;
-  std::size_t bytes = outbox_.bytes();
+  std::size_t bytes = 0;
   for (const std::vector<Entry>& entries : writes) {
     if (Status valid = check(entries); !valid) return valid;
     if (const auto own = fence_for(entries, fence); !own) return std::unexpected(own.error());
     bytes += kWriteOverhead;
     for (const Entry& entry : entries) bytes += input_bytes(entry) + kEntryOverhead;
   }
-  if (outbox_.unanswered() + writes.size() > limits::kOutboxEntries + outbox_.resends() ||
-      outbox_.size() + writes.size() > 2 * limits::kOutboxEntries + outbox_.resends() ||
-      bytes > limits::kOutboxBytes)
+  if (!has_room(outbox_, writes.size(), bytes))
     return failed(Code::kOverloaded, "the outbox has no room for this edit; retry after a sync");
   return {};
 }

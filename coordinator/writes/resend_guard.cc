@@ -13,19 +13,14 @@
 namespace waggle::coord {
 namespace {
 
-std::string guard_hash(const std::string& text) {
-  const auto [one, other] = hash128(text);
-  return fmt::format("{:016x}{:016x}", one, other);
-}
-
 std::string purge_hash(const Key& key) {
-  return guard_hash("purge " + key.value());
+  return to_hex(hash128("purge " + key.value()));
 }
 
 // A duplicate knows only an upper bound of its revision, so the revision alone is not unique.
 std::string write_hash(const AgentId& agent, const Mutation& lost) {
-  return guard_hash(fmt::format("{} {} {} {}", lost.hlc.bits, lost.resends->revision.value(),
-                                agent.value(), lost.entries.front().key.value()));
+  return to_hex(hash128(fmt::format("{} {} {} {}", lost.hlc.bits, lost.resends->revision.value(),
+                                    agent.value(), lost.entries.front().key.value())));
 }
 
 }  // namespace

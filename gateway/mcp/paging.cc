@@ -5,8 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include <fmt/format.h>
-
 #include "base/base64.h"
 #include "gateway/mcp/result_pages.h"
 #include "ops/op_fields.h"
@@ -46,10 +44,10 @@ std::string epoch_of(const std::string& cursor) {
 // A page ends with a whole commit, unless that commit alone is too long. It is then paged by key.
 void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit, const ToolCall& call) {
   const std::optional<KeyPosition>& resumed = call.resumed;
-  // See backlog_cursor().
   const Revision base = std::max(backlog_base(call.arguments.text("since")), Revision(1));
-  const auto cursor_at = [base, epoch = epoch_of(page.text("to"))](std::uint64_t revision) {
-    return fmt::format("{}.{}@{}", epoch, base.value(), revision);
+  const Epoch epoch = parse_full_cursor(page.text("to")).value_or(Cursor()).epoch;
+  const auto cursor_at = [&](std::uint64_t revision) {
+    return backlog_cursor({epoch, Revision(revision)}, base);
   };
   const auto splits_commit = [&](std::size_t at) {
     return at < changes.size() && change_version(changes[at]) == change_version(changes[at - 1]);

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/parse_number.h"
 #include "base/text.h"
 #include "ops/builders.h"
 #include "ops/op_fields.h"
@@ -15,18 +14,10 @@
 #include "protocol/detached.h"
 #include "protocol/request_note.h"
 #include "protocol/time_to_live.h"
+#include "runtime/request_client.h"
 
 namespace waggle::cli {
 namespace {
-
-std::optional<Cursor> parse_full_cursor(std::string_view text) {
-  const std::size_t at = text.find('@');
-  if (at == std::string_view::npos) return std::nullopt;
-  const auto epoch = parse_hex_id(text.substr(0, text.find_first_of(".@")));
-  const auto revision = parse_number<std::uint64_t>(text.substr(at + 1));
-  if (!epoch || *epoch == 0 || !revision || *revision > limits::kNumberMax) return std::nullopt;
-  return Cursor{Epoch(*epoch), Revision(*revision)};
-}
 
 Result<Entry> make_entry(const Arguments& arguments, Op op) {
   // The coordinator would take the write for a note, and report success.
