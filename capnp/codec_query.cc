@@ -56,6 +56,7 @@ struct WriteAsk {
     await.setAfter(ask.subject == AwaitSubject::kTasks ? ask.enclosing.value() : ask.after.value());
     if (!ask.mailbox.empty()) await.setMailbox(text_of(ask.mailbox));
     if (!ask.reply_to.empty()) await.setReplyTo(text_of(ask.reply_to));
+    await.setTrees(ask.trees);
     write_texts(ask.tasks, [&](unsigned size) { return await.initTasks(size); });
   }
   void operator()(const ConflictsQuery& ask) {
@@ -109,17 +110,17 @@ InspectQuery read_inspect_query(wire::InspectQuery::Reader from) {
 AwaitQuery read_await_query(wire::AwaitQuery::Reader from) {
   const auto subject = read_enum<AwaitSubject>(from.getSubject());
   const bool for_tasks = subject == AwaitSubject::kTasks;
-  return {
-      .subject = subject,
-      .wait_millis = read_duration(from.getWaitMillis(), "wait"),
-      .mailbox = read_optional_agent(from.getMailbox()),
-      .reply_to = read_text(from.getReplyTo(), "message id", limits::kIdBytes),
-      .after = for_tasks ? Revision() : read_revision(from.getAfter()),
-      .limit = from.getLimit(),
-      .tasks = read_list(
-          from.getTasks(), limits::kTasksPerWait, "tasks",
-          [](capnp::Text::Reader id) { return read_text(id, "task id", limits::kIdBytes); }),
-      .enclosing = for_tasks ? FenceToken(read_number(from.getAfter(), "token")) : FenceToken()};
+  return {.subject = subject,
+          .wait_millis = read_duration(from.getWaitMillis(), "wait"),
+          .mailbox = read_optional_agent(from.getMailbox()),
+          .reply_to = read_text(from.getReplyTo(), "message id", limits::kIdBytes),
+          .after = for_tasks ? Revision() : read_revision(from.getAfter()),
+          .limit = from.getLimit(),
+          .tasks = read_list(
+              from.getTasks(), limits::kTasksPerWait, "tasks",
+              [](capnp::Text::Reader id) { return read_text(id, "task id", limits::kIdBytes); }),
+          .enclosing = for_tasks ? FenceToken(read_number(from.getAfter(), "token")) : FenceToken(),
+          .trees = from.getTrees()};
 }
 
 ConflictsQuery read_conflicts_query(wire::ConflictsQuery::Reader from) {

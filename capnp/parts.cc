@@ -519,6 +519,10 @@ void write(wire::Mutation::Builder to, const Mutation& mutation) {
   write_list(mutation.entries, [&](unsigned size) { return to.initEntries(size); }, write_entry);
   if (mutation.fence) to.initOrigin().setFenceToken(mutation.fence.value());
   if (mutation.resends) write_cursor(to.initResends(), *mutation.resends);
+  if (!mutation.attempt) return;
+  auto attempt = to.initAttempt();
+  attempt.setTask(text_of(mutation.attempt.task));
+  attempt.setToken(mutation.attempt.token.value());
 }
 
 Mutation read(wire::Mutation::Reader from) {
@@ -534,6 +538,9 @@ Mutation read(wire::Mutation::Reader from) {
   mutation.hlc = {from.getHlc()};
   mutation.kind = read_enum<MutationKind>(from.getKind());
   if (from.hasResends()) mutation.resends = read_cursor(from.getResends());
+  if (from.hasAttempt())
+    mutation.attempt = {read_text(from.getAttempt().getTask(), "task id", limits::kIdBytes),
+                        FenceToken(read_number(from.getAttempt().getToken(), "token"))};
   mutation.entries =
       read_list(from.getEntries(), limits::kGroupEntries, "group entries", read_entry);
   require(check_mutation(mutation));
@@ -547,6 +554,7 @@ void write(wire::Outcome::Builder to, const Outcome& outcome) {
   to.setConflict(number_of(outcome.conflict));
   to.setChanged(outcome.changed);
   to.setRecipients(outcome.recipients);
+  to.setAttemptEnd(number_of(outcome.attempt_end));
   to.setRevision(outcome.revision.value());
   to.setExpected(outcome.expected.value());
   to.setCoordinatorWallMillis(outcome.coordinator_wall_millis);
@@ -565,6 +573,7 @@ Outcome read(wire::Outcome::Reader from) {
   outcome.revision = read_revision(from.getRevision());
   outcome.changed = from.getChanged();
   outcome.recipients = from.getRecipients();
+  outcome.attempt_end = read_enum<AttemptEnd>(from.getAttemptEnd());
   outcome.reason = read_enum<Reason>(from.getReason());
   outcome.conflict = read_enum<ConflictKind>(from.getConflict());
   outcome.key = read_optional_key(from.getKey());

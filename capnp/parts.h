@@ -172,6 +172,9 @@ constexpr EnumRange range_of(Packing) {
 constexpr EnumRange range_of(AwaitSubject) {
   return {0, 2, "subject of a wait"};
 }
+constexpr EnumRange range_of(AttemptEnd) {
+  return {0, 7, "end of an attempt"};
+}
 constexpr EnumRange range_of(ClaimVerb) {
   return {0, 3, "claim verb"};
 }

@@ -237,6 +237,11 @@ struct Entry {
   expiresMillis @29 :Int64;
 }
 
+struct TaskAttempt {
+  task @0 :Text;
+  token @1 :UInt64;
+}
+
 struct Mutation {
   incarnation @0 :UInt64;
   seq @1 :UInt64;
@@ -250,6 +255,7 @@ struct Mutation {
   heard @9 :UInt64;  # of the context
   kind @10 :UInt8;  # MutationKind
   resends @11 :Cursor;
+  attempt @12 :TaskAttempt;  # null: none
 }
 
 struct Outcome {
@@ -268,6 +274,7 @@ struct Outcome {
   retryMillis @12 :Int64;
   returned @13 :RegisterValue;  # null: none
   recipients @14 :UInt16;
+  attemptEnd @15 :UInt8;  # AttemptEnd
 }
 
 # ---- joining -------------------------------------------------------------------------------------
@@ -876,6 +883,7 @@ struct AwaitQuery {
   mailbox @4 :Text;
   replyTo @5 :Text;
   tasks @6 :List(Text);
+  trees @7 :Bool;
 }
 
 struct Query {

@@ -14,6 +14,7 @@
 #include "ops/record_json.h"
 #include "ops/secret_masking.h"
 #include "protocol/message.h"
+#include "runtime/inherited_attempt.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
 
@@ -27,7 +28,9 @@ ClientOptions client_options(const Config& config) {
 }
 
 Result<std::unique_ptr<RequestClient>> dial(const Config& config) {
-  return connect_client(client_options(config));
+  auto client = connect_client(client_options(config));
+  if (client) (*client)->work_for(inherited_attempt(config.swarm, {}));
+  return client;
 }
 
 AgentRuntimeOptions agent_options(const Config& config) {
@@ -38,6 +41,7 @@ AgentRuntimeOptions agent_options(const Config& config) {
   options.coordinator_key = config.coordinator_key;
   options.group_keys = config.group_keys;
   options.explain = true;
+  options.attempt = inherited_attempt(config.swarm, {});
   if (config.timeout_given) options.claim_timeout = Millis{config.timeout_millis};
   return options;
 }

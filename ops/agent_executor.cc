@@ -123,6 +123,7 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
     }
     return std::unexpected(*std::move(refusal));
   }
+  if (!request.attempt) request.attempt = options_.attempt;
   OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply), std::move(filter)};
   entry.on_failure = request.on_failure;
   if (request.control) {
@@ -302,6 +303,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   Command& command = *request.command;
   auto& entry = requests_.at(id);
   set_request(command, id);
+  if (request.attempt) set_attempt(command, *request.attempt);
   // A read without a timeout of its own may fetch values for as long as a direct call.
   if (auto* read = get_if<ReadCommand>(&command); read && read->awaits_transfers && !read->at_least)
     read->timeout_millis = std::max(read->timeout_millis, timeout_millis_);
@@ -323,7 +325,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
     for (const char* name : {"proposal_id", "task_id"})
       if (const Json* value = request.arguments.find(name)) entry.arguments.set(name, *value);
     if (const std::string_view id_name = request.operation->generated_id;
-        request.operation->add_outcome != nullptr)
+        request.operation->add_outcome != nullptr && !id_name.empty())
       entry.arguments.set(id_name, request.arguments.text(id_name));
   } else {
     entry.arguments = std::move(request.arguments);

@@ -108,6 +108,11 @@ std::string task_retry_report() {
   return R"({"state":"open"})";
 }
 
+Result<std::string> task_amendment(const char* kind, Json::Object fields) {
+  fields["state"] = kind;
+  return validated_report(std::move(fields));
+}
+
 Result<std::string> task_change_report(Json::Object fields) {
   if (fields.empty()) return failed(Code::kRejected, R"(give "priority" or "not_before")");
   fields["state"] = "open";

@@ -37,6 +37,8 @@ namespace waggle::cli {
 [[nodiscard]] std::string task_retry_report();
 [[nodiscard]] std::string timed_pause_report(std::int64_t millis);
 // `fields` has any of "priority", "not_before" and "delay_ms".
+// `kind` is "charge", "budget" or "step".
+[[nodiscard]] Result<std::string> task_amendment(const char* kind, Json::Object fields);
 [[nodiscard]] Result<std::string> task_change_report(Json::Object fields);
 
 // A read of the keys of a scan. Fails if its glob ends with half an escape.

@@ -102,9 +102,12 @@ Result<Reply> ClientExecutor::execute(const Request& request, FenceSource fences
   // cursor. If that fails, the operation reports the cause.
   if (!options_.one_shot && request.operation->effect != Effect::kRead) (void)query(GetQuery{});
   client_.write_under(FenceToken(request.arguments.natural("token")));
+  const TaskAttempt outer = client_.work_for({});
+  client_.work_for(request.attempt.value_or(outer));
   observed_ = {};
   Result<Reply> reply = request.operation->call != nullptr ? request.operation->call(*this, request)
                                                            : run_command(request);
+  client_.work_for(outer);
   Observed observed = std::exchange(observed_, {});
   observed.written_in = client_.welcome().epoch;
   if (reply && !request.agent.empty())

@@ -112,6 +112,8 @@ Json as_document(Json document) {
       {"changes", as_flag},
       {"needs", as_container},
       {"after", as_container},
+      {"after_tree", as_container},
+      {"budget", as_amount},
       {"roles", as_container},
       {"labels", as_container},
       {"weights", as_items<as_number>},

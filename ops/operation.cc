@@ -49,10 +49,17 @@ Result<Request> validate_and_build(const Operation& operation, Json arguments,
     if (const Json* error = arguments.find(kConversionError);
         error != nullptr && error->text() != nullptr)
       return wrong(*error->text());
+  std::optional<TaskAttempt> attempt;
+  if (const Json* given = arguments.find("attempt")) {
+    if (given->text() != nullptr) attempt = parse_attempt(*given->text());
+    if (!attempt) return wrong_type("attempt", "a task's id and token, such as resize@7", *given);
+    arguments.erase("attempt");
+  }
   for (const auto& [name, value] : arguments.members())
     if (const Status valid = check_argument(operation, name, value); !valid)
       return std::unexpected(valid.error());
   Request request{&operation, Arguments(std::move(arguments)), agent};
+  request.attempt = std::move(attempt);
   for (const Parameter& parameter : operation.parameters) {
     if (!parameter.is_required && parameter.default_value.is_null()) continue;
     if (parameter.is_cli_only || request.arguments.has(parameter.name)) continue;
@@ -72,8 +79,8 @@ const std::vector<Operation>& operations() {
     std::vector<Operation> table;
     for (const auto section :
          {read_rows, write_rows, history_rows, round_rows, schedule_rows, claim_rows, guard_rows,
-          task_rows, message_rows, proposal_rows, presence_rows, realtime_rows, conflict_rows,
-          inspection_rows, subscription_rows, tree_rows, session_rows, admin_rows})
+          task_rows, task_tree_rows, message_rows, proposal_rows, presence_rows, realtime_rows,
+          conflict_rows, inspection_rows, subscription_rows, tree_rows, session_rows, admin_rows})
       for (Operation& row : section()) table.push_back(std::move(row));
     for (Operation& row : table)
       if (row.touches == nullptr && row.build != nullptr) row.touches = touches::command;

@@ -18,6 +18,7 @@
 #include "ops/observed.h"
 #include "ops/parameter.h"
 #include "protocol/event.h"
+#include "protocol/task_attempt.h"
 
 namespace waggle {
 struct QueryResult;
@@ -50,6 +51,8 @@ struct Request {
   // Set if such a call is invalid. An executor then runs only `on_failure`, and fails with this.
   std::optional<Error> refusal{};
 
+  // From the argument "attempt", which every operation takes. Without it, the executor's applies.
+  std::optional<TaskAttempt> attempt{};
   bool from_handler = false;  // see HandlerCalls::kMarked
   // Set by an agent for a direct call, which stops as soon as it can once this is true.
   std::shared_ptr<std::atomic<bool>> cancelled{};

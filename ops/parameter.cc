@@ -190,6 +190,13 @@ Parameter Parameter::free_text() const {
   return with_field(*this, &Parameter::is_free_text, true);
 }
 
+Parameter Parameter::enclosing() const {
+  Parameter copy = *this;
+  copy.names_enclosing_task = true;
+  copy.is_required_on_cli = false;
+  return copy;
+}
+
 Parameter Parameter::defaults_to(Json value) const {
   return with_field(*this, &Parameter::default_value, std::move(value));
 }

@@ -60,6 +60,7 @@ struct Parameter {
   bool is_cli_only = false;   // handled by the command; never reaches the operation
   bool allows_empty = false;  // [] for kNames; on the CLI, '' is not an unset shell variable
   bool is_free_text = false;  // CLI: text that only looks like a number, such as 1.10, stays text
+  bool names_enclosing_task = false;  // CLI: the default is the task whose command this is
   Json default_value{};
   std::vector<std::string> choices{};
 
@@ -69,6 +70,7 @@ struct Parameter {
   [[nodiscard]] Parameter cli_only() const;
   [[nodiscard]] Parameter may_be_empty() const;
   [[nodiscard]] Parameter free_text() const;
+  [[nodiscard]] Parameter enclosing() const;
   [[nodiscard]] Parameter defaults_to(Json value) const;
   [[nodiscard]] Parameter one_of(std::vector<std::string> words) const;
 

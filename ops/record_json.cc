@@ -104,6 +104,8 @@ void add_outcome(Json& out, const Outcome& outcome) {
   }
   if (outcome.returned) out.set("returned", value_json(*outcome.returned));
   if (outcome.parked) out.set("parked", text_of(outcome.parked));
+  if (outcome.attempt_end != AttemptEnd::kNone)
+    out.set("attempt_end", to_text(outcome.attempt_end));
   if (!outcome.text.empty()) out.set("text", outcome.text);
 }
 

@@ -9,6 +9,7 @@
 #include "base/overload.h"
 #include "base/size_text.h"
 #include "base/text.h"
+#include "crdt/amount_json.h"
 #include "crdt/stub.h"
 #include "protocol/actor.h"
 #include "protocol/sealed.h"
@@ -201,11 +202,6 @@ std::string one_line(const Value& value) {
 std::string_view type_word(const Value& value) {
   const auto* reg = std::get_if<Register>(&value);
   return reg != nullptr ? to_text(content_of(*reg)) : to_text(type_of(value));
-}
-
-Json amount_json(Amount amount) {
-  if (!amount.is_whole()) return *parse_json(to_text(amount));
-  return amount.fits_signed() ? Json(amount.whole()) : Json(amount.natural());
 }
 
 Json field_json(const FieldId& id, const Field& field) {

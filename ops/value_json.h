@@ -27,7 +27,6 @@
 namespace waggle::cli {
 
 [[nodiscard]] std::string_view type_word(const Value& value);
-[[nodiscard]] Json amount_json(Amount amount);
 [[nodiscard]] Json field_json(const FieldId& id, const Field& field);
 // Adds "type" and what belongs to it.
 void add_value(Json& out, const Value& value);

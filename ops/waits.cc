@@ -63,6 +63,9 @@ Json ended_task_json(const Change& change) {
   const Metadata& metadata = change.record->metadata;
   if (const auto blocker = metadata.find("blocked_by"); blocker != metadata.end())
     out.set("blocked_by", blocker->second);
+  if (metadata.contains("state")) out.set("state", metadata_text(metadata, "state"));
+  if (const Result<Amount> spent = parse_amount(metadata_text(metadata, "spent")))
+    out.set("spent", amount_json(*spent));
   return out;
 }
 

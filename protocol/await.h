@@ -28,6 +28,7 @@ struct AwaitQuery {
   std::vector<std::string> tasks{};
   // For tasks: the token of the claim whose command waits. The wire carries it in `after`.
   FenceToken enclosing{};
+  bool trees = false;  // also wait for the descendants of the tasks
 };
 
 }  // namespace waggle

@@ -57,5 +57,8 @@ struct AccessNote {
 [[nodiscard]] RequestId request_of(const Delivery& delivery);
 // Does nothing to a command that gets no answer.
 void set_request(Command& command, RequestId request);
+struct TaskAttempt;
+// Makes a durable write part of the attempt, unless it names one already.
+void set_attempt(Command& command, const TaskAttempt& attempt);
 
 }  // namespace waggle

@@ -32,6 +32,16 @@ void set_request(Command& command, RequestId request) {
       command);
 }
 
+void set_attempt(Command& command, const TaskAttempt& attempt) {
+  if (!attempt) return;
+  visit_alternative(
+      [&](auto& one) {
+        if constexpr (requires { one.attempt.task; })
+          if (!one.attempt) one.attempt = attempt;
+      },
+      command);
+}
+
 ReceivedCommand received(const StateChanged& changed) {
   ReceivedCommand command;
   command.items.reserve(changed.changes.size());

@@ -10,7 +10,8 @@ namespace waggle {
 bool operator==(const Outcome& a, const Outcome& b) {
   const auto fields = [](const Outcome& o) {
     return std::tie(o.code, o.level, o.revision, o.changed, o.reason, o.conflict, o.key, o.expected,
-                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text, o.returned);
+                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text, o.returned,
+                    o.attempt_end);
   };
   return fields(a) == fields(b) && (a.committed == b.committed ||
                                     (a.committed && b.committed && *a.committed == *b.committed));
@@ -37,11 +38,12 @@ bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& ne
   const auto is_plain_commit = [](const Outcome& outcome) {
     // Stops compiling when Outcome gains a field.
     const auto& [code, level, revision, changed, reason, conflict, recipients, key, committed,
-                 expected, parked, wall_millis, retry_millis, text, returned] = outcome;
+                 expected, parked, wall_millis, retry_millis, text, returned, attempt_end] =
+        outcome;
     return code == Code::kCommitted && changed && reason == Reason::kNone &&
            conflict == ConflictKind::kNone && recipients == 0 && key.empty() && !committed &&
            !expected && !parked && wall_millis == 0 && retry_millis == 0 && text.empty() &&
-           !returned;
+           !returned && attempt_end == AttemptEnd::kNone;
   };
   return next.revision.value() == first.revision.value() + length && next.level == first.level &&
          is_plain_commit(first) && is_plain_commit(next);
@@ -75,6 +77,7 @@ bool has_dependencies(const std::vector<Entry>& entries) {
 
 std::size_t wire_size(const Mutation& mutation) {
   std::size_t size = 96 + 16 * mutation.context.own_through.size();
+  if (mutation.attempt) size += 8 + mutation.attempt.task.size();
   for (const Entry& entry : mutation.entries) {
     size += 64 + entry.key.value().size() + input_bytes(entry.op);
     for (const auto& [name, text] : entry.metadata) size += 32 + name.size() + text.size();

@@ -19,6 +19,7 @@
 #include "crdt/rules/author.h"
 #include "crdt/rules/reason.h"
 #include "protocol/record.h"
+#include "protocol/task_attempt.h"
 
 namespace waggle {
 
@@ -122,7 +123,10 @@ struct Mutation {
   // Set if it repeats refused work. For a write that a restore has lost, this is its first commit,
   // without the epoch if the store went back within that epoch. Otherwise it is zero.
   std::optional<Cursor> resends = {};
+  TaskAttempt attempt = {};  // whose work has made it
 
+  // The token that tells whether it is part of a running task.
+  [[nodiscard]] FenceToken work_token() const { return attempt ? attempt.token : fence; }
   [[nodiscard]] bool was_lost() const { return resends && resends->revision; }
   friend bool operator==(const Mutation&, const Mutation&) = default;
 };
@@ -160,6 +164,8 @@ struct Outcome {
   std::string text;
   // The value of a refused put that could not be parked. The writer may have no other copy.
   std::optional<Register> returned = {};
+  // Of a worker's final report that was refused: how its attempt has ended instead.
+  AttemptEnd attempt_end = AttemptEnd::kNone;
 
   // Final outcomes consume the seq and are durable with it; the others consume nothing.
   [[nodiscard]] bool final() const {

@@ -20,6 +20,7 @@ constexpr std::uint8_t kNewFence = 4;
 constexpr int kKindShift = 3;  // two bits for the MutationKind
 constexpr std::uint8_t kKindMask = 3 << kKindShift;
 constexpr std::uint8_t kResends = 32;
+constexpr std::uint8_t kNewAttempt = 64;
 
 enum PackedOp : std::uint8_t { kPackedPut, kPackedDelete, kPackedClear, kPackedOther };
 constexpr std::uint8_t kPackedOpMask = 3;
@@ -92,7 +93,7 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
-  const auto& [incarnation, seq, context, hlc, entries, fence, kind, resends] = mutation;
+  const auto& [incarnation, seq, context, hlc, entries, fence, kind, resends, attempt] = mutation;
   const auto& [epoch, seen, own_through, heard] = context;
   const Context& before = last.context;
   const bool cursor = epoch != before.epoch || seen != before.seen || heard != before.heard;
@@ -102,7 +103,7 @@ void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& la
   out.signed_number(static_cast<std::int64_t>(hlc.bits - last.hlc.bits));
   out.u8(bit_if(cursor, kNewCursor) | bit_if(incarnations, kNewIncarnations) |
          bit_if(fence != last.fence, kNewFence) | std::to_underlying(kind) << kKindShift |
-         bit_if(resends.has_value(), kResends));
+         bit_if(resends.has_value(), kResends) | bit_if(attempt != last.attempt, kNewAttempt));
   if (resends) {
     out.fixed64(resends->epoch.value());
     out.number(resends->revision.value());
@@ -117,6 +118,10 @@ void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& la
     for (const OwnThrough& own : own_through) out.fixed64(own.incarnation.value());
   }
   if (fence != last.fence) out.number(fence.value());
+  if (attempt != last.attempt) {
+    out.string(attempt.task);
+    out.number(attempt.token.value());
+  }
   for (std::size_t i = 0; i < own_through.size(); ++i)
     out.signed_number(static_cast<std::int64_t>(
         own_through[i].seq.value() - (incarnations ? 0 : before.own_through[i].seq.value())));
@@ -168,7 +173,7 @@ void MutationReader::read_header() {
   last_.seq = Seq(last_.seq.value() + increase);
   last_.hlc.bits += static_cast<std::uint64_t>(in_.signed_number());
   const std::uint64_t flags =
-      in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask | kResends);
+      in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask | kResends | kNewAttempt);
   last_.kind = static_cast<MutationKind>((flags & kKindMask) >> kKindShift);
   last_.resends.reset();
   if ((flags & kResends) != 0)
@@ -184,6 +189,10 @@ void MutationReader::read_header() {
     for (OwnThrough& own : context.own_through) own.incarnation = Incarnation(in_.fixed64());
   }
   if ((flags & kNewFence) != 0) last_.fence = FenceToken(in_.number(limits::kNumberMax));
+  if ((flags & kNewAttempt) != 0) {
+    last_.attempt.task = in_.string(limits::kIdBytes);
+    last_.attempt.token = FenceToken(in_.number(limits::kNumberMax));
+  }
   for (OwnThrough& own : context.own_through)
     own.seq = Seq(own.seq.value() + static_cast<std::uint64_t>(in_.signed_number()));
 }
@@ -197,6 +206,7 @@ void MutationReader::read(Mutation& mutation) {
   mutation.fence = last_.fence;
   mutation.kind = last_.kind;
   mutation.resends = last_.resends;
+  mutation.attempt = last_.attempt;
   mutation.entries.resize(in_.number(limits::kGroupEntries));
   for (Entry& entry : mutation.entries) read(entry);
 }

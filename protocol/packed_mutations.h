@@ -6,8 +6,8 @@
 //
 //   mutations := count incarnation(8) mutation*
 //   mutation  := seq_increase signed_hlc_change flags(1) [resent_epoch(8) resent_revision]
-//                [epoch(8) seen heard] [count incarnation(8)*] [fence] signed_own_seq_change*
-//                count entry*
+//                [epoch(8) seen heard] [count incarnation(8)*] [fence] [task token]
+//                signed_own_seq_change* count entry*
 //   entry     := flags key op [expect] [count {name text}*] [signature(64)] [seen] [details]
 //
 // A put of a register is content(1) and its bytes; other operations are as in crdt/op_bytes.h.

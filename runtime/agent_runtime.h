@@ -12,6 +12,7 @@
 #include "agent/options.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "protocol/task_attempt.h"
 #include "runtime/io/host.h"
 #include "runtime/local_transport.h"
 #include "runtime/state_responder.h"
@@ -75,6 +76,7 @@ struct AgentRuntimeOptions {
   Resumption resumes = {};                             // see AgentOptions
   Incarnation process = {};                            // see AgentOptions
   Incarnation run = {};                                // see SessionOptions
+  TaskAttempt attempt = {};  // for the calls of an AgentExecutor that name none
 };
 
 class AgentRuntime {

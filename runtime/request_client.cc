@@ -82,6 +82,10 @@ void RequestClient::stop_when(std::function<bool()> stop) {
   parts_->talk.stop_when(std::move(stop));
 }
 
+TaskAttempt RequestClient::work_for(TaskAttempt attempt) {
+  return std::exchange(parts_->attempt, std::move(attempt));
+}
+
 void RequestClient::write_under(FenceToken fence) {
   parts_->fence = fence;
 }

@@ -113,6 +113,8 @@ class RequestClient {
   void learn(const Cursor& known);
   // All further writes say that they are made under the claim of that token; 0: of none.
   void write_under(FenceToken fence);
+  // All further writes are part of this attempt. Returns the previous one.
+  TaskAttempt work_for(TaskAttempt attempt);
   // Signs the registers of all further writes as `writer`.
   void sign_as(AgentId writer, SecretKeyPtr key);
   // From now on values that these keys are for are sealed and opened here; null: none are.

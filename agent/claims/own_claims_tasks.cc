@@ -69,7 +69,8 @@ void OwnClaims::renew_place(const std::string& pattern, Place& place, RequestId 
 
 std::int64_t OwnClaims::reports(const Mutation& mutation, Instant now) {
   const std::string& key = mutation.entries.front().key.value();
-  if (!is_task_key(key) || cancels_task(mutation)) return 0;
+  if (!is_task_key(key) || cancels_task(mutation) || keeps_task_claim(mutation.entries.front()))
+    return 0;
   give_up_place(key, mutation.fence);
   const auto own = held_.find(key);
   if (own == held_.end() || own->second.token != mutation.fence) return 0;
@@ -85,9 +86,10 @@ std::int64_t OwnClaims::reports(const Mutation& mutation, Instant now) {
 std::vector<Delivery> OwnClaims::reported(const Mutation& mutation, const Outcome& outcome) {
   std::vector<Delivery> told;
   const std::string& key = mutation.entries.front().key.value();
-  if (!is_task_key(key)) return told;
+  if (!is_task_key(key) || keeps_task_claim(mutation.entries.front())) return told;
   const auto own = held_.find(key);
-  const bool ends = own != held_.end() && ends_task_claim(outcome, own->second.since);
+  const bool ends = own != held_.end() &&
+                    ends_task_claim(mutation, outcome, own->second.token, own->second.since);
   if (cancels_task(mutation)) {
     if (!ends) return told;
     // The work may still run in another thread, so notify it like any other worker.

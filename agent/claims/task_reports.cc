@@ -24,8 +24,10 @@ bool cancels_task(const Mutation& mutation) {
   return std::holds_alternative<DeleteOp>(mutation.entries.front().op);
 }
 
-bool ends_task_claim(const Outcome& outcome, Revision since) {
-  return outcome.code == Code::kCommitted && outcome.revision > since;
+bool ends_task_claim(const Mutation& mutation, const Outcome& outcome, FenceToken token,
+                     Revision since) {
+  return (outcome.code == Code::kCommitted && outcome.revision > since) ||
+         (outcome.attempt_end == AttemptEnd::kFailed && mutation.fence == token);
 }
 
 bool is_report_under(const Mutation& mutation, FenceToken token) {
@@ -46,7 +48,7 @@ std::optional<TaskReports::Loss> TaskReports::on_outcome(const Mutation& mutatio
   const auto found = deferred_.find(mutation.entries.front().key.value());
   if (found == deferred_.end()) return std::nullopt;
   Loss& loss = found->second;
-  if (!ends_task_claim(outcome, loss.since)) {
+  if (!ends_task_claim(mutation, outcome, loss.token, loss.since)) {
     if (loss.token != mutation.fence || --loss.reports > 0) return std::nullopt;
   } else if (is_report_under(mutation, loss.token)) {
     deferred_.erase(found);

@@ -15,7 +15,8 @@ namespace waggle {
 // These take a write to a task's key, or its outcome.
 [[nodiscard]] bool cancels_task(const Mutation& mutation);
 // Any commit to the key ends a claim whose record has the older version `since`.
-[[nodiscard]] bool ends_task_claim(const Outcome& outcome, Revision since);
+[[nodiscard]] bool ends_task_claim(const Mutation& mutation, const Outcome& outcome,
+                                   FenceToken token, Revision since);
 // False for a write that lacks the token or opens the task. If that commits, the claim had already
 // ended.
 [[nodiscard]] bool is_report_under(const Mutation& mutation, FenceToken token);

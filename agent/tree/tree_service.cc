@@ -148,7 +148,9 @@ void TreeService::queue(const TreeCommand& command, std::vector<Entry> entries) 
         revision_seen(source, *std::ranges::find(source.entries, entry.key, &Entry::key));
     options.seen_at_most = std::min(seen, options.seen_at_most.value_or(seen));
   }
-  writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence}, options);
+  writes_.write(
+      WriteCommand{command.request, std::move(entries), {}, command.fence, {}, command.attempt},
+      options);
 }
 
 void TreeService::note_received(const std::string& name, const std::string& node) {

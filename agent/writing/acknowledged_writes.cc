@@ -8,6 +8,7 @@
 
 #include "agent/writing/lost_writes.h"
 #include "base/json/document_fields.h"
+#include "features/claims/limits.h"
 #include "features/tasks/task.h"
 #include "protocol/actor.h"
 #include "protocol/revision_bump.h"
@@ -52,6 +53,7 @@ std::optional<Mutation> split_reported_writes(Mutation& completion, const AgentI
 std::vector<Mutation> marks_of_added_tasks(const Replica& replica, const AgentId& agent,
                                            const Welcome& welcome) {
   std::vector<Mutation> marks;
+  std::set<Key> parents;
   for (auto next = replica.records().lower_bound(Key(std::string(kTaskKeys)));
        next != replica.records().end() && is_task_key(next->first.value()); ++next) {
     const Record& record = *next->second.record;
@@ -60,8 +62,9 @@ std::vector<Mutation> marks_of_added_tasks(const Replica& replica, const AgentId
         !was_skipped(welcome.lineage, welcome.revision_base, welcome.head, record.version))
       continue;
     const Result<Task> task = recover_task(task_id_of(next->first.value()), document->bytes);
+    if (task && !task->parent.empty()) parents.insert(task_key(task->parent));
     if (!task || task->state != TaskState::kDone || !same_owner(task->by, agent) ||
-        task->ended_by == agent)
+        task->ended_by == agent || task->deleted_tasks > 0)
       continue;
     Json report = Json::object({{"state", "done"}});
     if (task->result) report.set("result", *task->result);
@@ -73,6 +76,7 @@ std::vector<Mutation> marks_of_added_tasks(const Replica& replica, const AgentId
                      .fence = task->reported_under,
                      .resends = Cursor{{}, record.version}});
   }
+  std::erase_if(marks, [&](const Mutation& mark) { return parents.contains(mark.entries[0].key); });
   return marks;
 }
 
@@ -117,6 +121,7 @@ bool AcknowledgedWrites::filter(Delivery& delivery) {
 }
 
 void AcknowledgedWrites::note_outcome(const Pending& write, const Outcome& outcome) {
+  if (is_spawn(write.mutation.entries.front())) note_spawn(write.mutation.attempt.token);
   const bool parked = outcome.code == Code::kParked;
   const bool applied_earlier = outcome.code == Code::kDuplicate
                                    ? !write.withdrawn()
@@ -131,6 +136,7 @@ void AcknowledgedWrites::note_outcome(const Pending& write, const Outcome& outco
     if (step_.options().stored) stored.set(write.mutation);
     return keep(std::move(stored));
   }
+  if (follows_spawn(write.mutation)) return keep(std::move(stored));
   Mutation mark = write.mutation;
   if (const auto writes = split_reported_writes(mark, step_.options().agent);
       writes && step_.options().stored) {
@@ -139,6 +145,21 @@ void AcknowledgedWrites::note_outcome(const Pending& write, const Outcome& outco
   }
   stored.set(mark);
   keep(std::move(stored));
+}
+
+// An attempt that is not completed stays, until it is the oldest of too many.
+void AcknowledgedWrites::note_spawn(FenceToken attempt) {
+  spawners_.insert(attempt);
+  if (spawners_.size() > limits::kClaims) spawners_.erase(spawners_.begin());
+}
+
+// Repeating such a completion or step would leave a tree without the children that were lost.
+bool AcknowledgedWrites::follows_spawn(const Mutation& write) {
+  const Entry& entry = write.entries.front();
+  if (!amends_task(entry))
+    return is_task_key(entry.key.value()) && spawners_.erase(write.fence) > 0;
+  return spawners_.contains(write.attempt.token) &&
+         !member_text(std::get<PutOp>(entry.op).bytes, "result").empty();
 }
 
 void AcknowledgedWrites::keep(StoredWrite write) {
@@ -255,6 +276,9 @@ void AcknowledgedWrites::check_history(const Shared& shared,
   if (link_.check_can_write())
     marks.append_range(
         marks_of_added_tasks(follower_.replica(), step_.options().agent, link_.welcome()));
+  // A completion can create the record that its charges need.
+  std::ranges::stable_partition(
+      marks, [](const Mutation& mark) { return !amends_task(mark.entries.front()); });
   submitter_.resend(std::move(marks));
   decisions_.clear();
   follow_decisions(link_.welcome().resend);

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "agent/writing/refused_work.h"
@@ -34,6 +35,8 @@ class AcknowledgedWrites final : public Component, private DeliveryFilter {
 
   bool filter(Delivery& delivery) override;
   void note_outcome(const Pending& write, const Outcome& outcome);
+  void note_spawn(FenceToken attempt);
+  [[nodiscard]] bool follows_spawn(const Mutation& write);
   void keep(StoredWrite write);
   void forget(const StoredWrite& write);
   void set_forgotten(const Cursor& at);
@@ -49,6 +52,7 @@ class AcknowledgedWrites final : public Component, private DeliveryFilter {
   const Outbox& outbox_;
   Submitter& submitter_;
   RefusedWork& refused_;
+  std::set<FenceToken> spawners_;    // the attempts that have spawned a task
   WriteTable kept_;                  // oldest first
   std::deque<StoredWrite> numbers_;  // without a data directory: the writes that are no marks
   std::uint64_t last_number_ = 0;

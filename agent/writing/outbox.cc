@@ -35,8 +35,9 @@ bool finishes_work(const Mutation& write) {
   const Entry& entry = write.entries.front();
   if (is_mail_key(entry.key.value())) return std::holds_alternative<SetRemoveOp>(entry.op);
   const auto* put = std::get_if<PutOp>(&entry.op);
-  return put != nullptr && write.fence && is_task_key(entry.key.value()) &&
-         member_text(put->bytes, "state") == R"("done")";
+  if (put == nullptr || !is_task_key(entry.key.value())) return false;
+  const std::string_view state = member_text(put->bytes, "state");
+  return (write.fence && state == R"("done")") || state == R"("charge")" || state == R"("step")";
 }
 
 void Outbox::restore(const OutboxRow& row) {

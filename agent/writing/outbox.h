@@ -108,7 +108,7 @@ struct Pending {
   [[nodiscard]] bool hoped_for() const { return in_view() || (!answered && !void_write()); }
 };
 
-// True for the completion of a task, and the acknowledgement of messages.
+// True for the completion, a step or a charge of a task, and the acknowledgement of messages.
 [[nodiscard]] bool finishes_work(const Mutation& write);
 
 class Outbox {

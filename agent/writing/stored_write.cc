@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/parse_number.h"
+#include "features/tasks/task.h"
 #include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/packed_mutations.h"
@@ -35,6 +36,7 @@ std::string_view to_text(Obstacle obstacle) {
       "it has expired, or its claim has ended",
       "it was refused when it was resent",
       "an agent keeps only the writes of two days, within 64 MiB",
+      "a task whose children were lost runs again, and spawns them again",
   });
   return kTexts.at(std::to_underlying(obstacle));
 }
@@ -47,7 +49,7 @@ void layout(Fields& fields, StoredWrite& write) {
   fields.number(write.wall_millis);
   fields.fixed(write.lost_in);
   fields.number(write.predecessors);
-  fields.number(write.obstacle, Obstacle::kNotRetained);
+  fields.number(write.obstacle, Obstacle::kRunsAgain);
   fields.string(write.packed);
 }
 
@@ -127,6 +129,7 @@ bool needs_predecessors(const Mutation& write) {
 Obstacle own_obstacle(const Mutation& write) {
   if (write.kind == MutationKind::kWithdrawn) return Obstacle::kPositions;
   for (const Entry& entry : write.entries) {
+    if (is_spawn(entry)) return Obstacle::kRunsAgain;
     if (puts_stub(entry)) return Obstacle::kLargeValue;
     if (is_purge(entry.op) || std::holds_alternative<ClearOp>(entry.op)) return Obstacle::kErases;
   }

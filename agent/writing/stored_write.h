@@ -29,6 +29,7 @@ enum class Obstacle : std::uint8_t {
   kFinal = 8,
   kRefusedAgain = 9,
   kNotRetained = 10,  // it stands for all lost writes up to its commit
+  kRunsAgain = 11,
 };
 [[nodiscard]] std::string_view to_text(Obstacle obstacle);
 

@@ -131,7 +131,8 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
     const Basis basis = received.received_basis(entries->front());
     options.basis = {basis.seen, true, basis.behind};
   }
-  return writes.add({command.request, *std::move(entries), {}, command.fence}, options);
+  return writes.add({command.request, *std::move(entries), {}, command.fence, {}, command.attempt},
+                    options);
 }
 
 }  // namespace waggle::agent_core

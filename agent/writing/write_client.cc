@@ -128,6 +128,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   if (!fence) return std::unexpected(fence.error());
   Mutation mutation;
   mutation.fence = *fence;
+  mutation.attempt = command.attempt;
   mutation.entries = command.entries;
   for (Entry& entry : mutation.entries)
     if (replaces_part(entry.op) && !options.derived && !entry.base.given) set_targets(entry);

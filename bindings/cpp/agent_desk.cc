@@ -10,6 +10,8 @@
 #include "agent/writing/write_start.h"
 #include "base/limits.h"
 #include "bindings/cpp/convert.h"
+#include "bindings/cpp/task_scope.h"
+#include "features/tasks/task.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/rounds.h"
@@ -18,6 +20,7 @@
 #include "protocol/decision_keys.h"
 #include "protocol/shape.h"
 #include "protocol/work_keys.h"
+#include "runtime/inherited_attempt.h"
 
 namespace waggle {
 namespace {
@@ -58,6 +61,8 @@ std::size_t held_bytes(const Command& command) {
 void AgentDesk::adapt(AgentRuntimeOptions& options) {
   // The runtime would post them ahead of the held writes.
   hands_over_changes_ = std::exchange(options.hands_over_changes, false);
+  swarm_ = options.swarm.value();
+  inherited_ = inherited_attempt(swarm_, coordinator_);
   batches_ = options.interval.has_value();
   has_data_ = !options.data.empty();
   options.on_state_request =
@@ -88,6 +93,7 @@ cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
 
 Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
   set_request(command, request);
+  set_attempt(command, current_attempt(coordinator_, swarm_, inherited_));
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
@@ -126,8 +132,10 @@ void AgentDesk::track_call(RequestId request, const Command& command) {
   open->ephemeral = holds_alternative<EphemeralCommand>(command);
   if (const auto* update = get_if<UpdateCommand>(&command)) open->key = update->key;
   if (const auto* put = get_if<EphemeralCommand>(&command)) open->key = put->key;
-  if (const auto* write = get_if<WriteCommand>(&command); write && !write->entries.empty())
+  if (const auto* write = get_if<WriteCommand>(&command); write && !write->entries.empty()) {
     open->key = write->entries.front().key;
+    open->keeps_claim = keeps_task_claim(write->entries.front());
+  }
 }
 
 Expected<Delivery> AgentDesk::ask(Command command, Deadline deadline, std::string_view what,
@@ -290,8 +298,9 @@ void AgentDesk::answer(RequestId request, const Delivery& delivery) {
 }
 
 void AgentDesk::settle(RequestId request, WriteResult result, OwnThrough write) {
+  const bool keeps_claim = find_write(request) && find_write(request)->keeps_claim;
   const Key key = find_write(request) ? open_.take(request).key : Key();
-  if (result.ok() && is_task_key(key.value())) claims_.forget(key.value());
+  if (result.ok() && is_task_key(key.value()) && !keeps_claim) claims_.forget(key.value());
   const std::string& subject = result.key.empty() ? key.value() : result.key;
   // A majority often decides a proposal before the other votes arrive.
   const bool late_vote = subject.starts_with(kVoteKeys) && result.reason == "closed";

@@ -141,6 +141,7 @@ class AgentDesk {
     std::unique_ptr<Delivery> answer;  // for wait()
     Key key{};                         // of a write: its first
     bool ephemeral = false;
+    bool keeps_claim = false;  // see keeps_task_claim()
   };
   using Requests = cli::OpenRequests<Caller>;
 
@@ -175,6 +176,8 @@ class AgentDesk {
   const std::shared_ptr<AgentWarnings> warnings_;
   const AgentEvents events_;
   const std::string coordinator_;
+  std::string swarm_;
+  TaskAttempt inherited_;
   const std::shared_ptr<cli::RunningHandlers> handlers_ = std::make_shared<cli::RunningHandlers>();
   RunningTasks running_tasks_{[this](const std::string& text) { warn(text); }};
   GrantedClaims claims_;

@@ -208,6 +208,7 @@ WriteResult to_result(const Outcome& outcome) {
   result.revision = outcome.revision.value();
   result.changed = outcome.changed;
   result.recipients = outcome.recipients;
+  result.attempt_end = to_text(outcome.attempt_end);
   result.key = outcome.key.value();
   if (outcome.conflict != ConflictKind::kNone)
     result.conflict = tree::conflict_name(outcome.key, outcome.conflict);

@@ -31,6 +31,12 @@ RunningTasks::State RunningTasks::state(std::uint64_t token) const {
   return by_token_.at(token);
 }
 
+std::stop_token RunningTasks::stop_token(std::uint64_t token) const {
+  const MutexLock lock(mutex_);
+  const auto found = by_token_.find(token);
+  return found != by_token_.end() ? found->second.stop.get_token() : std::stop_token();
+}
+
 void RunningTasks::remove(std::uint64_t token) {
   const MutexLock lock(mutex_);
   by_token_.erase(token);

@@ -34,6 +34,8 @@ class RunningTasks {
 
   [[nodiscard]] std::stop_source add(const std::string& id, std::uint64_t token);
   [[nodiscard]] State state(std::uint64_t token) const;
+  // No stop is possible if run_next() does not work on that attempt.
+  [[nodiscard]] std::stop_token stop_token(std::uint64_t token) const;
   void remove(std::uint64_t token);
 
   void note_report(std::string_view id, TaskOutcome outcome);

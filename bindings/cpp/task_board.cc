@@ -16,6 +16,7 @@
 #include "bindings/cpp/running_tasks.h"
 #include "bindings/cpp/stop_timer.h"
 #include "bindings/cpp/swarm_agent_parts.h"
+#include "bindings/cpp/task_drafts.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
@@ -31,7 +32,6 @@
 namespace waggle {
 namespace {
 
-constexpr std::chrono::milliseconds kTaskTimeout = std::chrono::seconds(10);
 constexpr std::chrono::seconds kWorkStopTime{5};
 constexpr std::chrono::milliseconds kAnnouncementTime{200};
 
@@ -92,7 +92,7 @@ Result<std::string> document_of(const TaskDraft& draft) {
   }
   out["needs"] = json_texts(draft.needs);
   out["after"] = json_texts(draft.after);
-  out["priority"] = draft.priority;
+  if (draft.priority != 0) out["priority"] = draft.priority;
   out["retries"] = draft.retries;
   out["backoff_ms"] = draft.backoff.count();
   if (draft.deadline.count() != 0) out["deadline_ms"] = draft.deadline.count();
@@ -102,7 +102,30 @@ Result<std::string> document_of(const TaskDraft& draft) {
   if (!draft.rate.empty()) out["rate"] = draft.rate;
   if (!draft.traceparent.empty()) out["traceparent"] = draft.traceparent;
   if (draft.always) out["always"] = true;
+  if (!draft.after_tree.empty()) out["after_tree"] = json_texts(draft.after_tree);
+  if (!draft.fair.empty()) out["fair"] = draft.fair;
+  if (!draft.budget.empty()) {
+    Result<Json> budget = amount_of(draft.budget);
+    if (!budget) return std::unexpected(std::move(budget.error()));
+    out["budget"] = *std::move(budget);
+  }
   return to_json(std::move(out));
+}
+
+Result<Json> amount_of(std::string_view text) {
+  return parse_amount(text).transform(amount_json);
+}
+
+Expected<WriteGroup> addition_of(const TaskDraft& draft, const std::string& id,
+                                 const std::string& parent) {
+  Result<std::string> document = document_of(draft);
+  if (!document) return failure_of(document);
+  if (!parent.empty()) document = to_json(parse_json(*document)->set("parent", parent));
+  if (Result<Task> read = read_task(id, *document); !read) return failure_of(read);
+  WriteGroup write;
+  write.put_json(key_of(id), *document);
+  if (draft.expires.count() != 0) write.expires(draft.expires);
+  return write;
 }
 
 // One run of a task's work, and its report.
@@ -149,6 +172,7 @@ class TaskBoard::Attempt {
     });
     const StopTimer draining(grace_ > kAnnouncementTime ? interrupt : std::stop_token(),
                              kAnnouncementTime, [this] { announce_draining(); });
+    const TaskScope scope(agent_, task_);
     auto end = run_catching(work, task_, stop_.get_token());
     if (!end && end.error().retry && !end.error().throttled && interrupt.stop_possible() &&
         !survived_interrupt && !sleep_unless_stopped(limits::kBeforeInterrupt, interrupt))
@@ -181,13 +205,15 @@ class TaskBoard::Attempt {
     const StopTimer limit(grace_over_.get_token(), limits::kLastAnswer,
                           [&] { give_up.request_stop(); });
     const Expected<WriteResult> written = unchecked(agent_.parts_->commit(
-        WriteGroup().put_json(key_of(task_.id), report), ttl_ + kTaskTimeout, give_up.get_token()));
+        WriteGroup().put_json(key_of(task_.id), report).metadata(kFinalMetadata, "true"),
+        ttl_ + kTaskTimeout, give_up.get_token()));
     if (!written) return TaskOutcome::kUnknown;
     if (written->ok()) return outcome;
-    if (written->reason == "closed") return release(TaskOutcome::kCancelled);
-    if (written->reason == "stale_token") return release(TaskOutcome::kLost);
-    if (outcome == TaskOutcome::kDone)
-      return fail({written->text, /*retry=*/written->reason != "too_large"});
+    using enum TaskOutcome;
+    for (const TaskOutcome ended :
+         {kDone, kFailed, kThrottled, kCancelled, kTimedOut, kLost, kGivenBack})
+      if (written->attempt_end == name_of(ended)) return release(ended);
+    if (outcome == kDone) return fail({written->text, /*retry=*/false});
     const TaskOutcome released = release(TaskOutcome::kLost);
     if (written->code != StatusCode::kDenied || written->reason == "claimed") return released;
     return failure(StatusCode::kDenied, written->text);
@@ -231,13 +257,9 @@ std::string_view name_of(TaskStage stage) {
 
 Expected<std::string> TaskBoard::add(const TaskDraft& task) {
   std::string id = task.id.empty() ? to_hex(random_seed()) : task.id;
-  Result<std::string> document = document_of(task);
-  if (!document) return failure_of(document);
-  if (Result<Task> read = read_task(id, *document); !read) return failure_of(read);
-  WriteGroup write;
-  write.put_json(key_of(id), *document);
-  if (task.expires.count() != 0) write.expires(task.expires);
-  if (const Expected<WriteResult> written = agent_.commit(write, kTaskTimeout); !written)
+  const Expected<WriteGroup> write = addition_of(task, id, {});
+  if (!write) return std::unexpected(write.error());
+  if (const Expected<WriteResult> written = agent_.commit(*write, kTaskTimeout); !written)
     return std::unexpected(still_on_its_way(written.error(), id));
   return id;
 }
@@ -308,6 +330,10 @@ Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool to_run,
     for (const auto& [id, ended] : dependency_outcomes(held->task_json.value_or("")))
       task.outcomes[id] = {ended.state, ended.why};
     task.traceparent = read->traceparent;
+    task.parent = read->parent;
+    const Json steps = parse_json(member_text(*held->task_json, "steps")).value_or(Json());
+    for (const auto& [name, step] : steps.members())
+      if (const Json* result = step.find("result")) task.steps_json[name] = to_json(*result);
     task.deadline = std::chrono::milliseconds(read->deadline_millis);
   }
   return task;
@@ -361,9 +387,20 @@ Expected<std::chrono::milliseconds> parse_retry_after(std::string_view header) {
 
 Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& ids,
                                                 std::chrono::milliseconds timeout) {
+  return await(ids, timeout, /*trees=*/false);
+}
+
+Expected<std::vector<TaskView>> TaskBoard::wait_trees(const std::vector<std::string>& ids,
+                                                      std::chrono::milliseconds timeout) {
+  return await(ids, timeout, /*trees=*/true);
+}
+
+Expected<std::vector<TaskView>> TaskBoard::await(const std::vector<std::string>& ids,
+                                                 std::chrono::milliseconds timeout, bool trees) {
   Result<AwaitQuery> query =
       cli::task_wait_query(ids, std::min(bounded(timeout).count(), limits::kWaitMillisMax));
   if (!query) return failure_of(query);
+  query->trees = trees;
   const auto result = agent_.await(*query);
   if (!result) return std::unexpected(result.error());
   if ((*result)->code == Code::kTimeout)
@@ -373,6 +410,9 @@ Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& 
     Expected<TaskView> view = view_of(item);
     if (!view) return std::unexpected(std::move(view.error()));
     view->blocked_by = item.metadata["blocked_by"];
+    view->spent = item.metadata["spent"];
+    if (const Result<TaskState> state = task_state_of(item.metadata["state"]))
+      view->stage = static_cast<TaskStage>(*state);
     views.push_back(*std::move(view));
   }
   return views;
@@ -450,6 +490,7 @@ Expected<TaskView> TaskBoard::view_of(const StateItem& item) const {
   view.ended_by = task->ended_by.value();
   if (task->result) view.result_json = to_json(*task->result);
   view.version = item.version;
+  view.parent = task->parent;
   if (const Expected<ClaimState> claim = agent_.claim_state(item.key); claim && claim->held)
     view.holder = claim->holder;
   return view;

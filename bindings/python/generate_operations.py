@@ -46,7 +46,8 @@ POSITIONAL = {"value", "amount", "entity", "result", "why"}
 # These come first although the operation does not require all of them.
 LEADING = {"claim_handover": ["pattern", "to"], "message_send": ["to", "body"]}
 # make_call() converts more than the schema allows.
-WIDER = {"amount": "float | Decimal", "elements": "Sequence[object] | Mapping[str, Any]",
+WIDER = {"amount": "float | Decimal", "budget": "float | Decimal | str",
+         "elements": "Sequence[object] | Mapping[str, Any]",
          "not_before": "datetime | Duration", "retry_after": "datetime | Duration"}
 SCALARS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool"}
 

@@ -33,7 +33,7 @@ def reply_class_name(shape: str) -> str:
 
 
 def fit(line: str) -> str:
-    """Breaks a long line inside its Literal."""
+    """Breaks a long line inside its Literals."""
     if len(line) <= WIDTH:
         return line
     head, words, tail = re.split(r"(?<=Literal)\[(.*?)\]", line, maxsplit=1)
@@ -41,7 +41,7 @@ def fit(line: str) -> str:
     inner = indent + "    "
     body = textwrap.fill(words, WIDTH, initial_indent=inner, subsequent_indent=inner,
                          break_on_hyphens=False)
-    return f"{head}[\n{body}\n{indent}]{tail}"
+    return f"{head}[\n{body}\n" + fit(f"{indent}]{tail}")
 
 
 def docstring(schema: Schema) -> str:

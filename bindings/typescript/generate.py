@@ -111,7 +111,7 @@ class TypeWriter:
             return "string | number | Date"
         if self.arguments and is_duration(schema):
             return "Duration"
-        if self.arguments and field == "amount":
+        if self.arguments and field in ("amount", "budget"):
             return "number | bigint | `${number}`"
         if kind == "integer" or (kind == "number" and field in ("free", "reserved")):
             return "number | bigint" if self.arguments or field in WIDE_FIELDS else "number"

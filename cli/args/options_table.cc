@@ -12,6 +12,7 @@
 #include "cli/commands/cluster.h"
 #include "features/tasks/task.h"
 #include "ops/table/rows.h"
+#include "runtime/inherited_attempt.h"
 
 namespace waggle::cli {
 namespace {
@@ -82,6 +83,7 @@ CLI::Option* add_parameter(CLI::App& app, const Parameter& parameter) {
       !value.is_null() && !parameter.is_required_on_cli)
     help += fmt::format(" [{}]", value.text() != nullptr ? *value.text() : value.dump());
   if (parameter.name == "token") help += fmt::format(" [{}]", kTokenVariable);
+  if (parameter.names_enclosing_task) help += fmt::format(" [{}]", kTaskVariable);
 
   CLI::Option* option =
       app.add_option(name)->description(help)->required(parameter.is_required_on_cli);
@@ -169,6 +171,17 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       "Example:\n"
       "  waggle task run --can python --wait 1h -- ./count-words")
       .operation = find_operation("task_claim");
+  declare(
+      app, commands, task_step, "task step", "Run a part of a task's command only once",
+      {Parameter{"name", kString, "NAME", "Name of the step"}.required(),
+       {"once", kFlag, "--once", "Do not run it again after a crash or a failure either"},
+       program},
+      "For the command of `waggle task run`. If COMMAND succeeds, its standard output is stored,\n"
+      "and a later attempt prints that instead of running it.\n"
+      "Exit codes: the command's own, 4 a step with --once may have happened, 7 task lost.\n"
+      "\n"
+      "Example:\n"
+      "  waggle task step mail --once -- sendmail -t");
   declare(
       app, commands, install_guard, "guard install",
       "Add git hooks that refuse commits of files claimed by others",
@@ -277,14 +290,17 @@ void add_table_commands(CLI::App& app, Commands& commands) {
 namespace {
 
 // A `claim run` inside a task's command replaces WAGGLE_FENCE_TOKEN, so the task has its own
-// variable.
-const char* token_variable(const Arguments& arguments) {
-  constexpr const char* kTaskTokenVariable = "WAGGLE_TASK_TOKEN";
-  const char* task = std::getenv("WAGGLE_TASK");
-  if (task == nullptr || std::getenv(kTaskTokenVariable) == nullptr) return kTokenVariable;
-  const bool names_task =
-      arguments.text("task_id") == task || arguments.text("pattern") == task_key(task).value();
-  return names_task ? kTaskTokenVariable : kTokenVariable;
+// variable. Null for a write that is fenced as a part of that task, and under no other claim.
+const char* token_variable(const Arguments& arguments, const Operation* operation) {
+  const char* task = std::getenv(kTaskVariable);
+  const char* token = std::getenv(kTaskTokenVariable);
+  if (task == nullptr || token == nullptr) return kTokenVariable;
+  if (arguments.text("task_id") == task || arguments.text("parent") == task ||
+      arguments.text("pattern") == task_key(task).value())
+    return kTaskTokenVariable;
+  const char* innermost = std::getenv(kTokenVariable);
+  const bool is_tasks = innermost != nullptr && std::string_view(innermost) == token;
+  return is_tasks && (operation == nullptr || !operation->only_reads()) ? nullptr : kTokenVariable;
 }
 
 // With --path there is no PATTERN, so the word in its place begins the COMMAND.
@@ -321,10 +337,11 @@ Result<Arguments> collect_arguments(const DeclaredCommand& command) {
     std::vector<std::string> words = option->results();
     for (std::string& word : words) std::erase(word, kValueMark);
     std::string_view source = parameter.cli_name();
-    if (words.empty() && parameter.name == "token") {
-      const char* variable = token_variable(arguments);
-      const char* token = std::getenv(variable);
-      if (token != nullptr && *token != '\0') words.emplace_back(token);
+    const char* variable = parameter.names_enclosing_task ? kTaskVariable : nullptr;
+    if (parameter.name == "token") variable = token_variable(arguments, command.operation);
+    if (words.empty() && variable != nullptr) {
+      const char* text = std::getenv(variable);
+      if (text != nullptr && *text != '\0') words.emplace_back(text);
       source = variable;
     }
     if (words.empty()) continue;

@@ -32,6 +32,7 @@ CommandFunction relay_serve;                             // relay.cc
 CommandFunction agent_run;                               // agent_run.cc
 CommandFunction mcp_serve;                               // mcp.cc
 CommandFunction claim_run, task_run;                     // claim.cc
+CommandFunction task_step;                               // task_step.cc
 CommandFunction install_guard;                           // guard_install.cc
 CommandFunction check_guard;                             // guard_check.cc
 CommandFunction guard_status;                            // guard_status.cc
@@ -70,6 +71,11 @@ inline constexpr std::string_view kNoStoreDirectory =
 [[nodiscard]] ClientOptions client_options(const Config& config);
 // Says hello to the configured coordinator, within the configured time.
 [[nodiscard]] Result<std::unique_ptr<RequestClient>> dial(const Config& config);
+// True if a later try may succeed.
+[[nodiscard]] inline bool is_transient(Code code) {
+  return code == Code::kTimeout || code == Code::kUnavailable || code == Code::kOverloaded ||
+         code == Code::kUnknown;
+}
 // Of an agent at the configured coordinator, in the configured swarm.
 [[nodiscard]] AgentRuntimeOptions agent_options(const Config& config);
 

@@ -32,15 +32,11 @@ FenceToken token_in(const char* variable) {
   return FenceToken(number && *number <= limits::kNumberMax ? *number : 0);
 }
 
-// Lets `waggle why` see which task or claim a nested `task wait` keeps from ending, and a full
-// swarm that a nested `task add` is part of a running task.
+// Lets `waggle why` see which task or claim a nested `task wait` keeps from ending.
 void name_enclosing_claim(Request& request) {
   auto* wait = request.command ? get_if<AwaitCommand>(&*request.command) : nullptr;
   if (wait != nullptr && wait->query.subject == AwaitSubject::kTasks)
     wait->query.enclosing = token_in("WAGGLE_FENCE_TOKEN");
-  if (const FenceToken token = token_in("WAGGLE_TASK_TOKEN");
-      token && request.operation->name == std::string_view("task_add"))
-    request.arguments.set("token", token.value());
 }
 
 std::string plain_cell(const Json* value) {
@@ -139,6 +135,11 @@ CommandFunctions functions_of(const Operation& operation) {
       {"task_retry", {.member = ""}},
       {"task_cancel", {.member = ""}},
       {"task_change", {.member = ""}},
+      {"task_spawn", {.member = "id"}},
+      {"task_charge", {.member = ""}},
+      {"task_budget", {.print = print_remark}},
+      {"task_set_step", {.member = ""}},
+      {"task_tree", {.print = print_task_tree}},
       {"task_pause", {.print = print_remark}},
       {"task_resume", {.print = print_remark}},
       {"task_limit", {.print = print_remark}},

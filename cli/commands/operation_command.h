@@ -51,6 +51,7 @@ int print_agent_health(const Invocation& call, const Arguments& reply);
 int print_messages(const Invocation& call, const Arguments& reply);
 int print_claims(const Invocation& call, const Arguments& reply);
 int print_task(const Invocation& call, const Arguments& reply);
+int print_task_tree(const Invocation& call, const Arguments& reply);
 int print_conflicts(const Invocation& call, const Arguments& reply);
 int print_conflict(const Invocation& call, const Arguments& reply);
 int print_entities(const Invocation& call, const Arguments& reply);

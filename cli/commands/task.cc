@@ -112,8 +112,9 @@ int print_task(const Invocation&, const Arguments& reply) {
       fmt::format("{}: {}\n{}\n", task.id, stage_cell(reply), printable(task.title, 1024));
   Json shown = reply.json();
   if (task.concurrency == limits::kAnyConcurrency) shown.erase("concurrency");
-  for (const char* name : {"body", "needs", "after", "always", "group", "concurrency", "rate",
-                           "traceparent", "result"})
+  for (const char* name :
+       {"body", "needs", "after", "after_tree", "always", "parent", "fair", "budget", "cost",
+        "steps", "group", "concurrency", "rate", "traceparent", "result"})
     if (const Json* value = shown.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   text +=

@@ -27,6 +27,7 @@
 #include "ops/record_json.h"
 #include "ops/worker_times.h"
 #include "protocol/messages/session.h"
+#include "runtime/inherited_attempt.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
@@ -126,10 +127,8 @@ class TaskWorker {
     std::string task_id;
     std::uint32_t earlier_failures = 0;
     std::optional<TaskState> reported;  // the state in which this attempt's report left the task
-    bool throttled = false;             // that report used no attempt
-    bool cancelled = false;
-    bool report_sent = false;       // by the worker, not by its command
-    bool claim_unreadable = false;  // the access rules hide the task's claim
+    bool report_stored = false;         // or may have been; by the worker, not by its command
+    bool claim_unreadable = false;      // the access rules hide the task's claim
     Clock::time_point deadline = Clock::time_point::max();
   };
 
@@ -184,9 +183,10 @@ class TaskWorker {
     Environment environment;
     if (line_.arguments.has("as"))
       environment = holder_environment(name_.value(), !config_.key.empty());
-    environment.emplace_back("WAGGLE_TASK", attempt_.task_id);
+    environment.emplace_back(kTaskVariable, attempt_.task_id);
+    environment.emplace_back(kTaskSwarmVariable, config_.swarm);
     environment.emplace_back("WAGGLE_ATTEMPT", std::to_string(attempt_.earlier_failures + 1));
-    environment.emplace_back("WAGGLE_TASK_TOKEN", std::to_string(run_.token().value()));
+    environment.emplace_back(kTaskTokenVariable, std::to_string(run_.token().value()));
     if (task && !task->traceparent.empty())
       environment.emplace_back("TRACEPARENT", task->traceparent);
     return environment;
@@ -260,7 +260,7 @@ class TaskWorker {
 
   std::string_view report_success(const std::string& output) {
     const std::string_view outcome = report_exit(output_report(output));
-    if (!output.empty() && attempt_.reported == TaskState::kDone && !attempt_.report_sent)
+    if (!output.empty() && outcome == "done" && !attempt_.report_stored)
       say(
           fmt::format("the output of task '{}' is not stored, because the command reported the "
                       "task itself; use `task done --result`",
@@ -284,39 +284,25 @@ class TaskWorker {
     return "unknown";
   }
 
-  static bool is_transient(Code code) {
-    return code == Code::kTimeout || code == Code::kUnavailable || code == Code::kOverloaded ||
-           code == Code::kUnknown;
-  }
-
   Result<std::string_view> try_report(const std::string& report) {
     // Reading also advances the client's revision, without which the coordinator could mistake
     // the report for a repeat of a write that it has forgotten.
-    const Result<FenceToken> holder = refresh(config_.timeout_millis);
-    if (!holder) return std::unexpected(holder.error());
-    if (attempt_.cancelled) {
-      run_.release(true);  // frees the task's place in its group
-      return to_text(TaskState::kCancelled);
-    }
-    if (attempt_.throttled) return "throttled";
-    if (*holder != run_.token())
-      return attempt_.reported ? to_text(*attempt_.reported) : std::string_view("lost");
-
-    const bool done = Arguments(*parse_json(report)).text("state") == "done";
-    attempt_.report_sent = true;
+    if (const auto read = client_.query(GetQuery{}, config_.timeout_millis); !read)
+      return std::unexpected(read.error());
     client_.write_under(run_.token());
-    const Result<Outcome> written =
-        client_.write({{task_key(attempt_.task_id), {}, PutOp{ContentType::kJson, report}, {}}},
-                      config_.timeout_millis);
+    const Result<Outcome> written = client_.write({{task_key(attempt_.task_id),
+                                                    {},
+                                                    PutOp{ContentType::kJson, report},
+                                                    {{kFinalMetadata, "true"}}}},
+                                                  config_.timeout_millis);
     client_.write_under({});
+    attempt_.report_stored = attempt_.report_stored || !written || written->changed;
     if (!written) return std::unexpected(written.error());
-    if (written->reason == Reason::kStaleToken) return "lost";
-    if (done && written->reason == Reason::kTooLarge) {
-      say(written->text);
-      return try_report(*task_failed_report(written->text, false));
-    }
-    if (written->code != Code::kCommitted) return failed(written->code, written->text);
-    return done ? "done" : "failed";
+    const bool done = member_text(report, "state") == R"("done")";
+    if (written->code == Code::kCommitted) return done ? "done" : "failed";
+    if (written->attempt_end == AttemptEnd::kNone) return failed(written->code, written->text);
+    if (written->code != Code::kDenied) say(written->text);
+    return to_text(written->attempt_end);
   }
 
   // A command that reported the task itself may finish its work, unless another worker takes over.
@@ -349,10 +335,8 @@ class TaskWorker {
         const Result<Task> current =
             recover_task(attempt_.task_id, document ? document->bytes : "");
         attempt_.reported = own_report(current);
-        attempt_.throttled = attempt_.reported == TaskState::kOpen && current->was_throttled();
-        attempt_.cancelled = current && current->state == TaskState::kCancelled;
         if (attempt_.claim_unreadable && current && current->state == TaskState::kOpen &&
-            current->attempts == attempt_.earlier_failures && !attempt_.throttled)
+            current->attempts == attempt_.earlier_failures && !attempt_.reported)
           holder = run_.token();
       } else if (const std::optional<Claim> held = claim_of(change.key, *change.record)) {
         holder = held->token;

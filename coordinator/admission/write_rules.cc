@@ -7,8 +7,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/text.h"
 #include "coordinator/state/record_terms.h"
 #include "crdt/reclaim.h"
+#include "features/tasks/task.h"
 #include "protocol/instance.h"
 #include "protocol/keyspace.h"
 #include "protocol/messages/rounds.h"
@@ -54,8 +56,18 @@ std::optional<Outcome> WriteRules::check_submit(const Session& session,
                                                 const Mutation& mutation) const {
   if (auto refusal = check_permissions(session, mutation)) return refusal;
   if (auto refusal = check_signatures(session, mutation)) return refusal;
-  std::optional<WriteRefusal> refusal = check_entries(mutation);
   const Entry& first = mutation.entries.front();
+  // A report has a token of its own, a charge always counts, and a lost write was accepted once.
+  if (mutation.attempt && !may_write_for(mutation.attempt) && !mutation.was_lost() &&
+      !is_report_or_charge(first)) {
+    step_.count("writes_fenced");
+    return ledger_.refusal(
+        first.key, Code::kDenied, Reason::kStaleToken,
+        fmt::format("this write is part of an attempt at task '{}' (token {}) that has lost the "
+                    "task or has been replaced",
+                    printable(mutation.attempt.task), mutation.attempt.token.value()));
+  }
+  std::optional<WriteRefusal> refusal = check_entries(mutation);
   const bool fenced =
       refusal && (refusal->reason == Reason::kClaimed || refusal->reason == Reason::kNeedsProposal);
   // A writer that sends a token relies on its claim, so this error overrides those of other claims.
@@ -72,6 +84,18 @@ std::optional<Outcome> WriteRules::check_submit(const Session& session,
   if (stale || fenced) step_.count("writes_fenced");
   if (refusal->reason == Reason::kNotSealed) step_.count("plain_writes_refused");
   return refused_outcome(ledger_, *std::move(refusal));
+}
+
+// After its report, a cancellation or its deadline, work may clean up until another attempt starts.
+bool WriteRules::may_write_for(const TaskAttempt& attempt) const {
+  const Key key = task_key(attempt.task);
+  if (const Claim* const claim = claims_.find(key.value())) return claim->token == attempt.token;
+  const RecordPtr record = ledger_.find(key);
+  const Register* const document = register_in(record.get());
+  if (document == nullptr) return false;
+  const Result<Task> task = recover_task(attempt.task, document->bytes);
+  return task && is_last_attempt(*task, attempt.token) &&
+         end_of_attempt(*task, attempt.token) != AttemptEnd::kLost;
 }
 
 std::optional<WriteRefusal> WriteRules::check_entries(const Mutation& mutation) const {

@@ -66,6 +66,7 @@ class WriteRules {
                                                          const Mutation& mutation) const;
   [[nodiscard]] std::optional<Outcome> check_signatures(const Session& session,
                                                         const Mutation& mutation) const;
+  [[nodiscard]] bool may_write_for(const TaskAttempt& attempt) const;
   [[nodiscard]] std::optional<WriteRefusal> check_entries(const Mutation& mutation) const;
   [[nodiscard]] std::optional<WriteRefusal> check_precondition(const ProposedWrite& write) const;
   [[nodiscard]] Violation check_quota(const Session& session, std::uint64_t new_keys) const;

@@ -229,6 +229,7 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
                                      "the coordinator's access file",
                                      request.to.value(), request.pattern));
   note_returned(renewed);
+  if (is_task_key(renewed.pattern)) delegate_->on_claim_handed_over(renewed);
   delegate_->on_claim_dropped(renewed);
   checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};

@@ -34,6 +34,8 @@ class ClaimDelegate {
   // empty if the holder gave the claim up voluntarily.
   virtual void on_claim_ending(const Claim& claim, const std::string& failure,
                                std::vector<Change>& changes) = 0;
+  // May commit.
+  virtual void on_claim_handed_over(const Claim& claim) = 0;
   // The holder no longer has the claim: it ended or was handed over.
   virtual void on_claim_dropped(const Claim& claim) = 0;
   [[nodiscard]] virtual WaitingWorkers& waiters() = 0;

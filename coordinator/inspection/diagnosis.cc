@@ -25,12 +25,13 @@ constexpr std::int64_t kDefaultStallMillis = 30'000;
 constexpr std::int64_t kUnknownTaskFactor = 10;
 
 constexpr std::array kCauseNames = {
-    "limit_reached",    "deadlock",           "crashed_worker", "frozen_worker",  "stalled_holder",
-    "refused_requests", "failing_task",       "delayed_task",   "missing_reply",  "standstill",
-    "dead_dependency",  "missing_capability", "no_worker",      "starved_task",   "full_group",
-    "paused_group",     "parked_conflict",    "missing_voters", "missing_offers", "round_timeouts",
-    "failing_rounds",   "unapplied_proposal", "unread_mail",    "dead_task",      "claim_wait",
-    "task_wait"};
+    "limit_reached",  "deadlock",         "crashed_worker",     "frozen_worker",
+    "stalled_holder", "refused_requests", "failing_task",       "delayed_task",
+    "missing_reply",  "standstill",       "dead_dependency",    "missing_capability",
+    "no_worker",      "starved_task",     "full_group",         "paused_group",
+    "used_budget",    "parked_conflict",  "missing_voters",     "missing_offers",
+    "round_timeouts", "failing_rounds",   "unapplied_proposal", "unread_mail",
+    "dead_task",      "claim_wait",       "task_wait"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kTaskWait) + 1);
 
 Json things_json(const Things& things) {

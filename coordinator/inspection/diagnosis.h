@@ -35,6 +35,7 @@ enum class Cause : std::uint8_t {
   kStarvedTask,
   kFullGroup,
   kPausedGroup,
+  kUsedBudget,
   kParkedConflict,
   kMissingVoters,
   kMissingOffers,

@@ -49,6 +49,7 @@ class TaskSurvey {
     }
     context_.scanned += slots_.size() / kTasksPerScannedItem;
     report_dead();
+    for (const auto& [id, halted] : over_budget_) report_budget(id, halted);
     if (!supplies_.empty() && !diagnosis_.awaits_return(kWorkerReturn))
       for (const auto& [needs, supply] : supplies_) report_unserved(needs, supply.unserved);
     for (const auto& [needs, supply] : supplies_)
@@ -137,6 +138,11 @@ class TaskSurvey {
       return;
     }
     if (slot.held || slot.waits() || !is_visible(task.id)) return;
+    if (task.halted) {
+      if (const TaskNode* const node = swarm_.tasks.trees().find(task.id); !node->is_cancelled())
+        over_budget_[node->nearest(&TaskNode::is_over_budget)->id].add("task", task.id);
+      return;
+    }
     if (slot.not_before > context_.step.now()) return sample_delayed(slot);
     if (groups_.add_ready(slot)) return;
     Supply* supply = supply_for(task.needs);
@@ -185,7 +191,7 @@ class TaskSurvey {
 
   // A dead dependency does not block a task that runs always.
   [[nodiscard]] bool is_blocked(const std::string& id) {
-    return slots_.at(id).stuck() && is_visible(id);
+    return slots_.at(id).stuck() && is_visible(task_of_slot(id));
   }
 
   // Returns false if there may be more than it has counted.
@@ -197,7 +203,7 @@ class TaskSurvey {
       for (const std::string& other : reached[next]->waited_for_by) {
         if (++steps > kMaxDependencySteps / Diagnosis::kPerCause) return false;
         if (!is_blocked(other) || !seen.insert(other).second) continue;
-        dependents.add("task", other);
+        if (!is_join(other)) dependents.add("task", other);
         reached.push_back(&slots_.find(other)->second);
       }
     }
@@ -207,15 +213,15 @@ class TaskSurvey {
   void report_dead() {
     for (const TaskSlot* slot : dead_) {
       const std::string& id = slot->task.id;
-      const bool blocks = std::ranges::any_of(
-          slot->waited_for_by, [&](const std::string& other) { return is_blocked(other); });
+      Things dependents;
+      const bool complete = add_dependents(*slot, dependents);
+      const bool blocks = dependents.count > 0;
       const Cause cause = blocks ? Cause::kDeadDependency : Cause::kDeadTask;
       if (!diagnosis_.admit(cause)) continue;
       diagnosis_.explained.insert(task_key(id).value());
-      Finding finding{cause, diagnosis_.changed_at(task_key(id))};
+      Finding finding{cause, diagnosis_.changed_at(task_key(id)), std::move(dependents)};
       finding.on.add("task", id);
       if (blocks) {
-        const bool complete = add_dependents(*slot, finding.blocked);
         finding.text = fmt::format("Task {} is dead, so {}{} cannot start.", quoted_name(id),
                                    complete ? "" : "at least ", finding.blocked.listed());
       } else {
@@ -229,6 +235,19 @@ class TaskSurvey {
         finding.commands = {diagnosis_.command("task retry", id)};
       diagnosis_.add(std::move(finding));
     }
+  }
+
+  void report_budget(const std::string& id, const Things& halted) {
+    if (!is_visible(id) || !diagnosis_.admit(Cause::kUsedBudget)) return;
+    const TaskNode& node = *swarm_.tasks.trees().find(id);
+    Finding finding{Cause::kUsedBudget, diagnosis_.changed_at(task_key(id)), halted};
+    finding.on.add("task", id);
+    finding.text = fmt::format("Task {} has spent {} of its budget of {}, so {} cannot start.",
+                               quoted_name(id), to_text(node.spent), to_text(node.budget.value()),
+                               halted.listed());
+    finding.advice = "Raise the budget with `waggle task budget`, or cancel the task.";
+    finding.commands = {diagnosis_.command("task tree", id)};
+    diagnosis_.add(std::move(finding));
   }
 
   // The connected members whose profiles declare the capabilities. REQUIRES: there is one.
@@ -378,6 +397,7 @@ class TaskSurvey {
   std::map<Capabilities, Supply> supplies_;
   GroupSurvey groups_{diagnosis_};
   std::vector<const TaskSlot*> dead_;
+  std::map<std::string, Things> over_budget_;  // the halted tasks, by the one that has the budget
   std::size_t filter_tests_ = 0;
   std::size_t retries_ = 0;  // delayed tasks that have failed
 };
@@ -422,10 +442,11 @@ std::string stage_text(const Diagnosis& diagnosis, std::string_view id) {
     Things others;
     for (const std::string& other : slot.waits_for)
       if ((!slot.task.always || !slots.at(other).settled()) &&
-          diagnosis.may(Act::kRead, task_key(other).value()))
+          diagnosis.may(Act::kRead, task_key(task_of_slot(other)).value()))
         others.add("task", other);
     return "waits for " + (others.count > 0 ? others.listed() : "tasks that you may not read");
   }
+  if (slot.task.halted) return "waits for a higher budget";
   if (slot.not_before <= context.step.now())
     return is_held_back(diagnosis, slot.task) ? "waits for its group" : "is ready for a worker";
   return "may start in " + time_left_text((slot.not_before - context.step.now()).count);

@@ -23,7 +23,7 @@ Result<Document> render_view(Context& context) {
       {"node_page", node_page},         {"claim_waiters", claim_waiters},
       {"mailbox_sizes", mailbox_sizes}, {"why", why},
       {"task_groups", task_groups},     {"task_counts", task_counts},
-      {"task_workers", task_workers},
+      {"task_workers", task_workers},   {"task_tree", task_tree},
   };
   const auto view = kViews.find(context.query.view);
   if (view == kViews.end())

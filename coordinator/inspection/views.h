@@ -55,6 +55,7 @@ using Document = Json::Object;
 [[nodiscard]] Result<Document> task_counts(Context& context);
 [[nodiscard]] Result<Document> task_workers(Context& context);
 [[nodiscard]] Result<Document> task_links(Context& context);
+[[nodiscard]] Result<Document> task_tree(Context& context);
 [[nodiscard]] Result<Document> claim_page(Context& context);
 [[nodiscard]] Result<Document> proposal_page(Context& context);
 [[nodiscard]] Result<Document> tree_page(Context& context);
@@ -63,6 +64,15 @@ using Document = Json::Object;
 [[nodiscard]] Result<Document> mailbox_sizes(Context& context);
 [[nodiscard]] Result<Document> why(Context& context);
 
+// Returns nothing for a record that the query filters out. `name` is the key without its prefix.
+using MakeItem = std::optional<Document> (*)(const Context&, const std::string& name,
+                                             const Change&);
+
+[[nodiscard]] Document record_page(Context& context, std::string_view keyspace, MakeItem make_item);
+// Of the claims of an agent, or the tasks that wait for one.
+inline constexpr std::size_t kRelatedItems = 50;
+
+[[nodiscard]] Json holder_name(const Claim& claim);
 // An anonymous client has no lasting id, so it goes by the label of its claim.
 [[nodiscard]] std::string holding_agent(const Claim& claim);
 [[nodiscard]] std::string worker_name(const Claimant& claimant, const ClaimantNotes& notes);

@@ -99,7 +99,11 @@ class WaitSurvey {
   }
 
   void start_at_task(std::string_view id) {
-    if (WaitNode* node = task(id)) graph_.start_at(*node);
+    if (const auto join = slots_.find(join_of(std::string(id))); join != slots_.end())
+      for (const std::string& member : join->second.waits_for)
+        if (member != id && !diagnosis_.exceeds(++task_edges_, kMaxTaskEdges))
+          start_at_task(task_of_slot(member));
+    if (WaitNode* node = is_join(id) ? nullptr : task(id)) graph_.start_at(*node);
   }
 
   // A task that starts again and again looks fresh each time, so its loop is a node of its own.
@@ -241,7 +245,8 @@ class WaitSurvey {
     Things tasks;
     for (std::size_t next = wait.watched; next < ids.size(); ++next) {
       if (diagnosis_.exceeds(++task_edges_, kMaxTaskEdges) && tasks.count > 0) break;
-      if (swarm_.tasks.can_progress(ids[next]) && link_task(node, ids[next]))
+      if (const std::string slot = swarm_.tasks.awaited_slot(ids[next], wait.query.trees);
+          swarm_.tasks.can_progress(slot) && link_task(node, slot))
         tasks.add("task", ids[next]);
     }
     node.text = fmt::format("{} waits for task{} {}", quoted_name(node.name),
@@ -397,7 +402,16 @@ class WaitSurvey {
                    [this, slot](WaitNode& node) { expand_task(node, slot->second); });
   }
 
+  // A join stands for the tasks of its tree.
   bool link_task(WaitNode& node, std::string_view id) {
+    if (is_join(id)) {
+      bool linked = false;
+      for (const std::string& member : slots_.find(id)->second.waits_for) {
+        if (diagnosis_.exceeds(++task_edges_, kMaxTaskEdges)) break;
+        linked = link_task(node, member) || linked;
+      }
+      return linked;
+    }
     WaitNode* other = task(id);
     if (other != nullptr) graph_.link(node, *other);
     return other != nullptr;
@@ -414,7 +428,7 @@ class WaitSurvey {
     } else if (const Millis delay = slot.not_before - context_.step.now(); delay.count > 0) {
       node.kind = last_failure_text(diagnosis_, slot.task.id).empty() ? kDelay : kRetry;
       if (delay.count > diagnosis_.stall_millis()) node.patience = diagnosis_.stall_millis();
-    } else if (is_held_back(diagnosis_, slot.task)) {
+    } else if (slot.task.halted || is_held_back(diagnosis_, slot.task)) {
       node.kind = kDelay;
       diagnosis_.explained.insert(node.name);
     } else {

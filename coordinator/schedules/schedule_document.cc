@@ -48,6 +48,7 @@ Status check_scheduled_task(const Schedule& schedule) {
   if (!task) return std::unexpected(task.error());
   if (!task->after.empty() || task->not_before_wall_millis > 0)
     return failed(Code::kRejected, "a recurring task cannot have `after` or `not_before`");
+  if (!task->parent.empty()) return failed(Code::kRejected, "a recurring task has no parent");
   return check_length("task", schedule.task, limits::kTaskBytes);
 }
 

@@ -83,7 +83,7 @@ bool WaitService::watch_next_task(const WaitId& id, Wait& wait) {
   const std::vector<std::string>& tasks = wait.query.tasks;
   // A retry may have revived an earlier task, so the search wraps around.
   for (std::size_t left = tasks.size(); left > 0; --left) {
-    if (tasks_.can_progress(tasks[wait.watched])) {
+    if (tasks_.can_progress(tasks_.awaited_slot(tasks[wait.watched], wait.query.trees))) {
       by_task_.emplace(tasks[wait.watched], id);
       return true;
     }
@@ -96,7 +96,7 @@ void WaitService::unwatch_task(const WaitId& id, const Wait& wait) {
   if (!wait.query.tasks.empty()) by_task_.erase({wait.query.tasks[wait.watched], id});
 }
 
-// An open task that cannot start is reported with the dead one in its metadata.
+// The metadata name the dead task that blocks an open one, and the state and the cost of a tree.
 void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
                             QueryResult& result) const {
   const Session* const session = step_.sessions().by_id(wait.first);
@@ -104,7 +104,8 @@ void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
   std::map<std::string, std::string> known;
   std::size_t bytes = 0;
   for (const std::string& id : query.tasks) {
-    if (tasks_.can_progress(id)) {
+    const std::string slot = tasks_.awaited_slot(id, query.trees);
+    if (tasks_.can_progress(slot)) {
       result.code = Code::kTimeout;
       continue;
     }
@@ -113,10 +114,17 @@ void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
     const Key key = task_key(id);
     auto record = std::make_shared<Record>(*ledger_.find(key));
     record->metadata.clear();
-    if (std::string dead = tasks_.dead_dependency(id, known); !dead.empty()) {
+    if (query.trees && tasks_.is_in_cancelled_tree(id)) {
+      record->metadata["state"] = to_text(TaskState::kCancelled);
+    } else if (std::string dead = tasks_.dead_dependency(slot, known);
+               !dead.empty() && dead != id) {
+      if (tasks_.is_done(id)) record->metadata["state"] = to_text(TaskState::kOpen);
       const bool readable = session->rights->allows(Act::kRead, task_key(dead).value());
       record->metadata["blocked_by"] = readable ? std::move(dead) : "(hidden)";
     }
+    if (const TaskNode* const node = tasks_.trees().find(id); query.trees)
+      record->metadata["spent"] =
+          to_text(node != nullptr ? node->spent : tasks_.find(id).value_or(Task()).cost);
     result.changes.push_back({key, std::move(record)});
     bytes += attached_size(result.changes.back());
   }
@@ -214,7 +222,7 @@ void WaitService::flush() {
     for (auto next = by_mailbox_.lower_bound({agent, {}});
          next != by_mailbox_.end() && next->first == agent; ++next)
       due.push_back(next->second);
-  std::ranges::move(tasks_.take_blocked(), std::back_inserter(changed_tasks_));
+  std::ranges::move(tasks_.take_changed(), std::back_inserter(changed_tasks_));
   for (const std::string& task : std::exchange(changed_tasks_, {}))
     for (auto next = by_task_.lower_bound({task, {}});
          next != by_task_.end() && next->first == task; next = by_task_.erase(next))

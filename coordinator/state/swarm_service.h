@@ -69,6 +69,9 @@ class KeyspaceHandler {
   [[nodiscard]] virtual bool owns(std::string_view key) const = 0;
   [[nodiscard]] virtual Outcome apply(const Session& session, const Mutation& mutation,
                                       const Author& author) = 0;
+  // Called with the final refusal of a write to one of its keys, wherever that arose. May commit.
+  virtual void on_refused(const Session& /*session*/, const Mutation& /*mutation*/,
+                          Outcome& /*refusal*/) {}
   // Called after the commit that purged a key, to erase copies of its value. May commit.
   // Returns the keys that held one.
   virtual std::vector<Key> on_purged(const Key& /*key*/) { return {}; }

@@ -35,6 +35,7 @@ AgentId TaskService::worker_name(const AgentId& agent, const Claim& claim) {
 bool TaskService::is_overdue(const Claim& claim) const {
   const auto task = active_.find(task_id_of(claim.pattern));
   return claim.started_wall_millis != 0 && task != active_.end() &&
+         task->second.deadline_millis > 0 &&
          step_.wall_millis() >= claim.started_wall_millis + task->second.deadline_millis;
 }
 
@@ -60,6 +61,11 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   expire_tasks();
   const auto id = queue_.next(request.pattern, wanted.can, step_.now());
   const std::optional<ClaimResult> refusal = id ? assignment_refusal() : std::nullopt;
+  if (refusal && continues_trees(*refusal))
+    if (const auto spawned = queue_.next(request.pattern, wanted.can, step_.now(), true)) {
+      queue_.line().stop_waiting(wanted.wanted.holder, request.request);
+      return assign(session, wanted, *spawned);
+    }
   if (request.wait_millis > 0 && (!id || refusal))
     return wait_in_line(session, std::move(wanted), refusal);
   queue_.line().stop_waiting(wanted.wanted.holder, request.request);
@@ -98,6 +104,12 @@ std::optional<ClaimResult> TaskService::assignment_refusal() const {
   return std::nullopt;
 }
 
+// Only the end of a tree frees its records.
+bool TaskService::continues_trees(const ClaimResult& refusal) const {
+  return refusal.reason == Reason::kStateFull && !restores_.awaits_workers() &&
+         ledger_.capacity().has_room_for(Purpose::kProgress);
+}
+
 ClaimResult TaskService::wait_in_line(const Session& worker, WaitingClaim wanted,
                                       const std::optional<ClaimResult>& obstacle) {
   Millis interval = kStandingWaitInterval;
@@ -133,8 +145,8 @@ std::optional<PrefetchedTask> TaskService::prefetch(const Session& worker,
   const Task& task = active_.find(*id)->second;
   const Key key = task_key(*id);
   if (task.deadline_millis > 0 || !task.group.empty() || task.attempts > 0 || task.retries == 0 ||
-      task.expires_wall_millis > 0 || !task.after.empty() ||
-      !worker.rights->allows(Act::kWrite, key.value()) ||
+      task.expires_wall_millis > 0 || !task.after.empty() || !task.parent.empty() || task.budget ||
+      !task.fair.empty() || !worker.rights->allows(Act::kWrite, key.value()) ||
       checkpoint_of(ledger_.find(claim_key(key.value())).get()))
     return std::nullopt;
   // If the reply is lost, only the claim's record tells the worker to return the task.
@@ -159,11 +171,10 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
   count_start(active_.at(id).group);
   claim.token = ledger_.next_token();
   claim.asked = wanted.request;
+  claim.started_wall_millis = step_.wall_millis();
   queue_.hold(id);
-  if (const std::int64_t deadline = active_.find(id)->second.deadline_millis; deadline > 0) {
-    claim.started_wall_millis = step_.wall_millis();
+  if (const std::int64_t deadline = active_.find(id)->second.deadline_millis; deadline > 0)
     set_deadline(id, step_.now() + Millis{deadline});
-  }
   assignments_[{claim.holder, claim.asked}] = id;
   std::vector<Claim> claims;
   claims.push_back(std::move(claim));
@@ -177,6 +188,7 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
     further.token = next->token;
     further.asked = {};
     further.prefetched = true;
+    further.started_wall_millis = step_.wall_millis();
     prefetched.push_back(*std::move(next));
   }
   step_.count("tasks_taken", claims.size());
@@ -185,19 +197,22 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
   return result;
 }
 
-Json TaskService::outcome_for(const Session& worker, const std::string& id,
+Json TaskService::outcome_for(const Session& worker, const std::string& id, bool tree,
                               std::map<std::string, std::string>& known) const {
   const auto found = active_.find(id);
-  if (found == active_.end())
+  const std::string slot = awaited_slot(id, tree);
+  if (tree && is_in_cancelled_tree(id)) return Json::object({{"state", "cancelled"}});
+  if (found == active_.end() && !is_join(slot))
     return Json::object({{"state", done_.contains(id) ? "done" : "cancelled"}});
-  if (const Task& task = found->second; task.state == TaskState::kDead) {
+  if (found != active_.end() && found->second.state == TaskState::kDead) {
+    const Task& task = found->second;
     std::string why = task.failures.empty() ? "" : task.failures.back().why;
     // JSON makes control characters six times as long, and all outcomes must fit in one value.
     if (to_json(Json(why)).size() > 2 * limits::kTaskWhyBytes)
       why = printable(why, limits::kTaskWhyBytes / 4);
     return Json::object({{"state", "dead"}, {"why", why}});
   }
-  const std::string dead = dead_dependency(id, known);
+  const std::string dead = dead_dependency(slot, known);
   if (dead.empty()) return Json::object({{"state", "open"}});
   const bool readable = worker.rights->allows(Act::kRead, task_key(dead).value());
   return Json::object(
@@ -220,7 +235,7 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
       continue;
     }
     if (task->second.always) {
-      outcomes.set(id, outcome_for(worker, id, known));
+      outcomes.set(id, outcome_for(worker, id, task->second.after_tree.contains(id), known));
       if (!done_.contains(id)) continue;
     }
     const std::string_view stored = member_text(document->bytes, "result");
@@ -266,9 +281,15 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
   } else {
     TaskReport report;
     report.why = failure;
-    fail_attempt(found->second, worker_name(claim.holder.agent, claim), std::move(report), changes,
-                 stop_millis);
+    TaskFailure attempt = attempt_of(claim, claim.holder.agent);
+    attempt.lost = stop_millis == 0;
+    fail_attempt(found->second, std::move(attempt), std::move(report), changes, stop_millis);
   }
+}
+
+void TaskService::on_claim_handed_over(const Claim& claim) {
+  Task& task = active_.find(task_id_of(claim.pattern))->second;
+  if (note_stop(task, claim, "handed over")) ledger_.commit({task_change(task)});
 }
 
 void TaskService::on_claim_dropped(const Claim& claim) {
@@ -301,8 +322,10 @@ void TaskService::serve_waiters() {
   expire_tasks();
   // Promote even if no claim can be granted, or next_wake() would stay in the past.
   queue_.promote(step_.now());
-  while (!paused && claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
-    const auto next = queue_.next_in_line(step_.now());
+  while ((!paused || continues_trees(*paused)) &&
+         claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
+    const auto next =
+        paused ? queue_.next_spawned_in_line(step_.now()) : queue_.next_in_line(step_.now());
     if (!next) return;
     const auto& [waiting, id] = *next;
     const Session* const worker = step_.sessions().by_id(waiting.session);

@@ -1,4 +1,5 @@
-// Cancels a task, and on request the tasks that depend on it. Purges an ended one.
+// Cancels a task with its descendants, and on request the tasks that depend on them. Purges an
+// ended one.
 
 #include <algorithm>
 #include <cstddef>
@@ -47,19 +48,58 @@ std::size_t inherited_dependencies(const TaskQueue::Slots& slots,
 
 Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
                             const Author& author) {
-  if (!active_.contains(id)) return not_open(entry.key, id);
-  if (auto denied = check_owner(session, entry.key, active_.at(id))) return *std::move(denied);
-  const std::vector<std::string> dependents = dependents_of(id);
-  if (!dependents.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true") {
-    const auto shown =
-        std::find_if(dependents.rbegin(), dependents.rend(), [&](const std::string& other) {
-          return session.rights->allows(Act::kRead, task_key(other).value());
-        });
+  TaskNode* const node = queue_.contains(join_of(id)) ? trees_.find(id) : nullptr;
+  if (!active_.contains(id) && (node == nullptr || node->is_cancelled()))
+    return not_open(entry.key, id);
+  if (auto denied = check_owner(session, entry.key, find(id).value())) return *std::move(denied);
+  std::set<std::string> tree;  // its slots
+  std::vector<std::string> descendants;
+  if (active_.contains(id)) tree.insert(id);
+  if (node != nullptr)
+    for (const TaskNode* member : node->members()) {
+      if (queue_.contains(join_of(member->id))) tree.insert(join_of(member->id));
+      if (active_.contains(member->id) && tree.insert(member->id).second)
+        descendants.push_back(member->id);
+    }
+  std::vector<std::string> ids = dependents_of(tree);
+  if (auto refusal = check_dependents(session, entry, tree, ids)) return *std::move(refusal);
+
+  if (node != nullptr) {
+    node->cancelled = true;
+    update_halts(*node);
+  }
+  const AgentId by = actor_of(session);
+  ids.append_range(slice(std::move(descendants), by));
+  const bool is_done = !active_.contains(id);
+  if (!is_done) ids.push_back(id);
+  std::vector<Change> changes = cancel_all(ids, by);
+  if (is_done) changes.push_back(amend(id, [](Task& task) { task.tree_cancelled = true; }));
+  ledger_.commit(std::move(changes), author);
+  Outcome outcome = ledger_.committed();
+  if (ended_.bytes() > ended_bytes_max()) evict_ended();
+  serve_waiters();  // its group may have room now, or an "always" task be ready
+  return outcome;
+}
+
+// A task that waits for a tree is cancelled with it, whoever has added that task.
+std::optional<Outcome> TaskService::check_dependents(
+    const Session& session, const Entry& entry, const std::set<std::string>& tree,
+    const std::vector<std::string>& dependents) const {
+  std::vector<std::string> others = dependents;
+  std::erase_if(others, [&](const std::string& other) {
+    return std::ranges::any_of(active_.at(other).after_tree,
+                               [&](const std::string& id) { return tree.contains(join_of(id)); });
+  });
+  if (!others.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true") {
+    const auto shown = std::find_if(others.rbegin(), others.rend(), [&](const std::string& other) {
+      return session.rights->allows(Act::kRead, task_key(other).value());
+    });
     return ledger_.refusal(
         entry.key, Code::kConflict, Reason::kNone,
         fmt::format("other tasks depend on '{}'{}; cancel them first, or cancel it with its "
                     "dependents (task cancel --dependents)",
-                    id, shown == dependents.rend() ? "" : fmt::format(", including '{}'", *shown)));
+                    task_id_of(entry.key.value()),
+                    shown == others.rend() ? "" : fmt::format(", including '{}'", *shown)));
   }
   std::size_t total_bytes = 0;
   for (const std::string& other : dependents)
@@ -76,33 +116,49 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
                            fmt::format("the clean-ups of its dependents would have more than {} "
                                        "dependencies; cancel some of them first",
                                        kInheritedDependenciesMax));
-  for (const std::string& other : dependents)
-    if (auto denied = check_owner(session, entry.key, active_.at(other))) return *std::move(denied);
-
-  ledger_.commit(cancel_with(id, dependents, actor_of(session)), author);
-  Outcome outcome = ledger_.committed();
-  if (ended_.bytes() > ended_bytes_max()) evict_ended();
-  serve_waiters();  // its group may have room now, or an "always" task be ready
-  return outcome;
+  for (const std::string& other : others)
+    if (auto denied = check_owner(session, entry.key, active_.at(other))) return denied;
+  return std::nullopt;
 }
 
-std::vector<Change> TaskService::cancel_with(const std::string& id,
-                                             const std::vector<std::string>& dependents,
-                                             const AgentId& by) {
-  note_cancelled(active_.at(id));
-  for (const std::string& other : dependents | std::views::reverse)
-    note_cancelled(active_.at(other));
+std::vector<Change> TaskService::cancel_all(const std::vector<std::string>& ids,
+                                            const AgentId& by) {
+  for (const std::string& id : ids | std::views::reverse) note_cancelled(active_.at(id));
   std::vector<Change> changes;
   std::size_t bytes = 0;
-  for (const std::string& other : dependents) {
-    cancel_one(other, by, changes);
+  for (const std::string& id : ids) {
+    if (bytes >= kCancellationBytes || changes.size() >= Ledger::kChangesPerChunk / 2) {
+      ledger_.commit_for_session(std::exchange(changes, {}));
+      bytes = 0;
+    }
+    cancel_one(id, by, changes);
     bytes += attached_size(changes.back());
-    if (bytes < kCancellationBytes && changes.size() < Ledger::kChangesPerChunk / 2) continue;
-    ledger_.commit_for_session(std::exchange(changes, {}));
-    bytes = 0;
   }
-  cancel_one(id, by, changes);
   return changes;
+}
+
+std::vector<std::string> TaskService::slice(std::vector<std::string> ids, const AgentId& by) {
+  std::vector<std::string> first;
+  std::size_t waiting = 0;
+  for (std::string& id : ids | std::views::reverse) {
+    if (queue_.slots().at(id).runs() || waiting++ < limits::kCancelledPerSlice) {
+      first.push_back(std::move(id));
+      continue;
+    }
+    if (waiting % limits::kCancelledPerSlice == 1) cancelling_.push_back({{}, by});
+    cancelling_.back().ids.push_back(std::move(id));
+  }
+  return first;
+}
+
+void TaskService::cancel_next_slice() {
+  auto [ids, by] = std::move(cancelling_.front());
+  cancelling_.pop_front();
+  next_slice_at_ = step_.now() + Millis{1};
+  std::erase_if(ids, [this](const std::string& id) {
+    return !active_.contains(id) || !is_in_cancelled_tree(id);
+  });
+  if (!ids.empty()) ledger_.commit(cancel_all(ids, by));
 }
 
 std::vector<std::string> TaskService::cancel_scheduled(std::vector<std::string> ids,
@@ -116,7 +172,7 @@ std::vector<std::string> TaskService::cancel_scheduled(std::vector<std::string> 
     return ++count > limits::kCancelledDependents || bytes > limits::kCancelledDependentsBytes;
   });
   if (ids.empty()) return ids;
-  ledger_.commit_for_session(cancel_with(ids.front(), {ids.begin() + 1, ids.end()}, by));
+  ledger_.commit_for_session(cancel_all(ids, by));
   serve_waiters();  // they may have limited their group
   return ids;
 }
@@ -127,9 +183,12 @@ void TaskService::cancel_dependents_of(const std::vector<Key>& purged) {
   std::vector<std::string> orphans;
   for (const auto& [id, task] : active_)
     if (!task.always && std::ranges::any_of(task.after, is_purged)) orphans.push_back(id);
-  for (const std::string& id : orphans)
-    if (active_.contains(id))
-      ledger_.commit(cancel_with(id, dependents_of(id), AgentId(kCoordinatorName)));
+  for (const std::string& id : orphans) {
+    if (!active_.contains(id)) continue;
+    std::vector<std::string> ids = dependents_of({id});
+    ids.push_back(id);
+    ledger_.commit(cancel_all(ids, AgentId(kCoordinatorName)));
+  }
 }
 
 Outcome TaskService::purge(const Session& session, const Entry& entry, const std::string& id,
@@ -139,6 +198,13 @@ Outcome TaskService::purge(const Session& session, const Entry& entry, const std
                            fmt::format("cannot purge the task '{}': {}", id, why));
   };
   if (is_open(id)) return refused("it has not ended; cancel it first");
+  if (const TaskNode* const node = trees_.find(id);
+      node != nullptr && (node->parent != nullptr || !node->children.empty())) {
+    if (queue_.contains(join_of(trees_.find(id)->root().id)))
+      return refused("its tree has not ended; cancel that first");
+    if (!node->children.empty())
+      return refused("purge its children first; `waggle task tree` lists them");
+  }
   if (ended_.is_pinned(id))
     return refused(
         "a task, a wait or its worker still needs it; let them end, or cancel its dependents");
@@ -158,6 +224,7 @@ Outcome TaskService::purge(const Session& session, const Entry& entry, const std
   changes.push_back({forget(id).key, ledger_.system_record(std::nullopt, {{kPurged, "true"}})});
   ledger_.commit(std::move(changes), author);
   Outcome outcome = ledger_.committed();
+  store_deleted();
   serve_waiters();  // a dead task may have limited its group
   return outcome;
 }
@@ -168,8 +235,12 @@ std::optional<Outcome> TaskService::check_owner(const Session& session, const Ke
   if (!session.rights->allows(act_of_write(key), key))
     return ledger_.refusal(named, Code::kDenied, Reason::kNotAllowed,
                            "the access rules do not allow cancelling one of its dependents");
-  // A recurring task has no owner.
-  if (task.by.value() == kCoordinatorName || acts_as_owner(session, task.by) ||
+  // A recurring task has no owner. Whoever owns a task also owns its descendants.
+  const auto owns = [&](const auto& one) {
+    return one.by.value() == kCoordinatorName || acts_as_owner(session, one.by);
+  };
+  const TaskNode* const node = trees_.find(task.id);
+  if (owns(task) || (node != nullptr && node->nearest(owns) != nullptr) ||
       overrides_owner(session, key))
     return std::nullopt;
   return ledger_.refusal(
@@ -180,22 +251,23 @@ std::optional<Outcome> TaskService::check_owner(const Session& session, const Ke
           task.id, is_client_agent(task.by) ? "a command" : task.by.value(), verb));
 }
 
-std::vector<std::string> TaskService::dependents_of(const std::string& id) const {
+std::vector<std::string> TaskService::dependents_of(const std::set<std::string>& ids) const {
   const TaskQueue::Slots& slots = queue_.slots();
   std::set<std::string_view> seen;
-  std::vector<const TaskQueue::Slot*> found{&slots.at(id)};
+  std::vector<const TaskQueue::Slot*> found;
+  for (const std::string& id : ids) found.push_back(&slots.at(id));
   for (std::size_t i = 0; i < found.size() && seen.size() <= limits::kCancelledDependents; ++i)
     for (const std::string& next : found[i]->waited_for_by)
       if (const TaskQueue::Slot& slot = slots.at(next);
-          !slot.task.always && seen.insert(next).second)
+          !slot.task.always && !is_join(next) && !ids.contains(next) && seen.insert(next).second)
         found.push_back(&slot);
-  found.erase(found.begin());
+  found.erase(found.begin(), found.begin() + std::ssize(ids));
   // A task was added after its dependencies.
   std::ranges::sort(found, std::greater(), [](const auto* slot) { return slot->task.added; });
-  std::vector<std::string> ids;
-  ids.reserve(found.size());
-  for (const TaskQueue::Slot* slot : found) ids.push_back(slot->task.id);
-  return ids;
+  std::vector<std::string> dependents;
+  dependents.reserve(found.size());
+  for (const TaskQueue::Slot* slot : found) dependents.push_back(slot->task.id);
+  return dependents;
 }
 
 // Its cancelled dependencies must have been noted before.
@@ -212,17 +284,22 @@ void TaskService::note_cancelled(const Task& task) {
       noted.awaited.insert(id);
     }
   }
+  for (const std::string& id : task.after_tree) noted.awaited.insert(join_of(id));
   ended_.note_cancelled(task.id, std::move(noted));
 }
 
+std::set<std::string> TaskService::with_inherited(std::set<std::string> after) const {
+  for (std::deque<std::string> ids(after.begin(), after.end()); !ids.empty(); ids.pop_front())
+    if (const EndedTasks::Cancelled* const cancelled = ended_.find_cancelled(ids.front()))
+      for (const std::string& id : cancelled->awaited)
+        if (after.insert(id).second) ids.push_back(id);
+  return after;
+}
+
 void TaskService::delay_clean_up(const std::string& waiter, std::set<std::string> after) {
-  for (std::deque<std::string> ids(after.begin(), after.end()); !ids.empty(); ids.pop_front()) {
-    const EndedTasks::Cancelled* const cancelled = ended_.find_cancelled(ids.front());
-    queue_.wait_for_stop(waiter, ids.front(),
-                         cancelled != nullptr ? cancelled->stopped_at : Instant{0});
-    if (cancelled == nullptr) continue;
-    for (const std::string& id : cancelled->awaited)
-      if (after.insert(id).second) ids.push_back(id);
+  for (const std::string& id : with_inherited(std::move(after))) {
+    const EndedTasks::Cancelled* const cancelled = ended_.find_cancelled(id);
+    queue_.wait_for_stop(waiter, id, cancelled != nullptr ? cancelled->stopped_at : Instant{0});
   }
 }
 
@@ -231,9 +308,9 @@ void TaskService::cancel_one(const std::string& id, const AgentId& by,
   const auto found = active_.find(id);
   const std::string pattern = task_key(id).value();
   const Claim* const claim = claims_.table().find(pattern);
-  const bool awaited =
-      std::ranges::any_of(queue_.slots().at(id).waited_for_by,
-                          [this](const std::string& other) { return active_.contains(other); });
+  const bool awaited = std::ranges::any_of(
+      queue_.slots().at(id).waited_for_by,
+      [this](const std::string& other) { return is_join(other) || active_.contains(other); });
   // Neither the next task of its group nor a clean-up may overlap with the cancelled work.
   const bool keeps_place = claim != nullptr && (!found->second.group.empty() || awaited);
   if (claim != nullptr) {
@@ -249,7 +326,7 @@ void TaskService::cancel_one(const std::string& id, const AgentId& by,
           ? std::optional(deadline->second + Millis{limits::kTaskStopMillis})
           : std::nullopt;
   for (const std::string& waiter : std::set(queue_.slots().at(id).waited_for_by))
-    delay_clean_up(waiter, {id});
+    if (queue_.slots().at(waiter).task.always) delay_clean_up(waiter, {id});
   finish(found, TaskState::kCancelled, by, changes);
   if (!keeps_place) return queue_.finish(id, false);
   await_stop(id);

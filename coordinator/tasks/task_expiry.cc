@@ -1,7 +1,6 @@
 // Ends the tasks that have not started by their expiry. A running attempt may finish.
 
 #include "coordinator/tasks/task_service.h"
-#include "features/tasks/limits.h"
 
 namespace waggle::coord {
 
@@ -17,8 +16,7 @@ void TaskService::expire_tasks() {
     const TaskQueue::Slot& slot = queue_.slots().at(task.id);
     if (slot.held) continue;
     const AgentId by(kCoordinatorName);
-    task.failures.push_back({by, step_.wall_millis(), "it expired before it could start"});
-    if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
+    note_attempt(task.failures, {by, step_.wall_millis(), "it expired before it could start"});
     mark_dead(task, by, slot.stopped_at);
     ledger_.commit({task_change(task)});
   }

@@ -21,6 +21,8 @@
 namespace waggle::coord {
 namespace {
 
+constexpr std::int64_t kUnlimitedWindowMillis = 1'000;
+
 std::string starts_row_key(const StartWindows::key_type& window) {
   return fmt::format("{}/{}", window.second, window.first);
 }
@@ -145,7 +147,16 @@ void TaskService::explain_held_back(const WaitingClaim& wanted, ClaimResult& ans
       return waits_alone(id) && glob_match(wanted.wanted.pattern, task_key(id).value()) &&
              std::ranges::includes(wanted.can, active_.at(id).needs) && is_visible(id);
     });
-    if (alone == throttled_.end()) return;
+    if (alone == throttled_.end()) {
+      const QueuedTask* const halted = queue_.halted(wanted);
+      if (halted == nullptr || is_in_cancelled_tree(halted->id) || !is_visible(halted->id)) return;
+      const std::string& tree = trees_.find(halted->id)->nearest(&TaskNode::is_over_budget)->id;
+      answer.held_back = true;
+      answer.text =
+          fmt::format("tasks are held back: '{}' has used its budget; see `waggle task budget`",
+                      is_visible(tree) ? tree : halted->id);
+      return;
+    }
     answer.held_back = true;
     answer.text =
         fmt::format("tasks are held back: '{}' is throttled for another {} s", *alone,
@@ -171,6 +182,9 @@ void TaskService::count_start(const std::string& group) {
   // The stated rates apply again when the settings are cleared, so they go on counting.
   auto rates = queue_.groups().at(group).rates_in_force();
   for (const auto& [millis, stated] : queue_.groups().at(group).rates) rates.try_emplace(millis);
+  // A group's first rate counts the starts before it too, as long as that leaves room for rates.
+  if (rates.empty() && queue_.starts().size() < limits::kTaskGroups / 2)
+    rates.try_emplace(kUnlimitedWindowMillis);
   for (const auto& [millis, limit] : rates)
     if (const RecentStarts* earlier = starts_for(queue_.starts(), group, millis))
       queue_.starts()[{group, millis}] = *earlier;

@@ -19,7 +19,7 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
   const Key& key = mutation.entries.front().key;
   if (const Status valid = check_task_id(id); !valid)
     return ledger_.refusal(key, Code::kRejected, Reason::kInvalid, valid.error().text);
-  const auto open = active_.find(id);
+  auto open = active_.find(id);
   const bool is_creator = session.rights->allows(Act::kWrite, key.value()) &&
                           (open == active_.end() || acts_as_owner(session, open->second.by));
   if (!is_creator && !session.rights->covers(Act::kClaim, key.value()))
@@ -33,7 +33,7 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
     return ledger_.refusal(key, Code::kRejected, Reason::kBaseLost,
                            fmt::format("another task '{}' was added after the restore", id));
   const RecordPtr record = ledger_.find(key);
-  if (!active_.contains(id) && record && record->live()) return ledger_.unchanged();
+  if (open == active_.end() && record && record->live()) return ledger_.unchanged();
   // A restore raises the tokens to its base. A claim from the snapshot had ended before the report.
   const Claim* const held = claims_.table().find(key.value());
   if (held != nullptr && !may_use_token(session, *held) &&
@@ -44,24 +44,20 @@ Outcome TaskService::mark_done(const Session& session, const Mutation& mutation,
   if (auto too_large = check_result(key, report)) return *std::move(too_large);
 
   const AgentId by = actor_name(actor_of(session));
-  if (!active_.contains(id)) {
+  if (open == active_.end()) {
     Task task;
     task.id = id;
     task.by = by;
-    task.title = "(added and completed before a restore)";
+    task.title = kMarkedTaskTitle;
     task.added = ledger_.head().next();
     task.added_wall_millis = step_.wall_millis();
     by_age_.emplace(task.added, id);
     enqueue(task, Instant{0});
     remember(std::move(task));
+    open = active_.find(id);
   }
-  const auto found = active_.find(id);
-  found->second.reported_under = mutation.fence;
-  found->second.result = std::move(report.result);
-  found->second.retry_wall_millis = found->second.retry_after_millis = 0;
   std::vector<Change> changes;
-  finish(found, TaskState::kDone, by, changes);
-  queue_.finish(id, true);
+  complete(open, {.by = by, .why = {}, .token = mutation.fence}, std::move(report.result), changes);
   if (const RecordPtr claim = ledger_.find(claim_key(key.value())); claim && claim->live())
     changes.push_back({claim_key(key.value()), ledger_.system_record(std::nullopt, {})});
   if (held != nullptr) claims_.drop(Claim(*held));

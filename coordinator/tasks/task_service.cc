@@ -97,6 +97,11 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   ended_.add({task.id, task.ended_wall_millis, retained_bytes(changes.back()), unread});
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
+  if (TaskNode* const node = trees_.find(task.id)) {
+    node->cancelled = node->cancelled || state == TaskState::kCancelled;
+    node->root().last_end_wall_millis = task.ended_wall_millis;
+  }
+  for (const std::string& awaited : task.after_tree) release_tree(*trees_.find(awaited));
   for (const std::string& dependency : task.after) {
     if (state == TaskState::kDone) note_read(dependency);
     unpin(dependency);
@@ -104,17 +109,33 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
 }
 
 void TaskService::note_read(const std::string& id) {
-  if (!done_.contains(id)) return;
-  const RecordPtr record = ledger_.find(task_key(id));
-  const std::string_view ended_at = member_text(register_in(record.get())->bytes, "ended_at");
-  ended_.note_read(id, parse_number<std::int64_t>(ended_at).value_or(0), step_.wall_millis());
+  ended_.note_read(id, step_.wall_millis());
+}
+
+TaskFailure TaskService::attempt_of(const Claim& claim, const AgentId& agent) const {
+  return {.by = worker_name(agent, claim),
+          .wall_millis = step_.wall_millis(),
+          .why = {},
+          .token = claim.token,
+          .started_wall_millis = claim.started_wall_millis};
 }
 
 bool TaskService::note_stop(Task& task, const Claim& claim, const char* outcome) const {
   if (claim.prefetched) return false;
-  task.stops.push_back({worker_name(claim.holder.agent, claim), step_.wall_millis(), outcome});
-  if (task.stops.size() > limits::kTaskFailures) task.stops.erase(task.stops.begin());
+  TaskFailure stop = attempt_of(claim, claim.holder.agent);
+  stop.why = outcome;
+  stop.lost = stop.why == to_text(AttemptEnd::kLost);
+  note_attempt(task.stops, std::move(stop));
   return true;
+}
+
+std::optional<Task> TaskService::find(const std::string& id) const {
+  if (const auto found = active_.find(id); found != active_.end()) return found->second;
+  const RecordPtr record = ledger_.find(task_key(id));
+  const Register* const document = register_in(record.get());
+  if (document == nullptr) return std::nullopt;
+  Result<Task> ended = recover_task(id, document->bytes);
+  return ended ? std::optional(*std::move(ended)) : std::nullopt;
 }
 
 void TaskService::await_stop(const std::string& id) {
@@ -128,7 +149,7 @@ bool TaskService::is_open(const std::string& id) const {
 }
 
 bool TaskService::can_progress(const std::string& id) const {
-  return is_open(id) && !queue_.slots().at(id).stuck();
+  return (is_join(id) || is_open(id)) && !queue_.slots().at(id).stuck();
 }
 
 std::string TaskService::dead_dependency(const std::string& id,
@@ -206,9 +227,19 @@ void TaskService::evict_ended() {
       step_.wall_millis() - step_.options().ended_task_millis, bytes_max, kEvictionsAtOnce);
   ledger_.commit_in_chunks(due,
                            [this](const std::string& id) { return std::optional(forget(id)); });
+  store_deleted();
 }
 
 Change TaskService::forget(const std::string& id) {
+  if (const TaskNode* const node = trees_.find(id)) {
+    if (node->parent != nullptr) {
+      auto& [tasks, cost] = deleted_[node->parent->id];
+      tasks += node->tasks;
+      cost += node->spent;
+      unpin(node->parent->id);
+    }
+    trees_.erase(*node);
+  }
   done_.erase(id);
   by_age_.erase(revision_added(ledger_.find(task_key(id)).get()));
   return {task_key(id), ledger_.system_record(std::nullopt, {})};
@@ -223,8 +254,9 @@ std::int64_t TaskService::await_room(const std::string& id) {
   return std::clamp(waited.count, kAwaitRoomMillisMin, kAwaitRoomMillisMax);
 }
 
-void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
+void TaskService::fail_attempt(Task& task, TaskFailure attempt, TaskReport report,
                                std::vector<Change>& changes, std::int64_t min_delay_millis) {
+  const AgentId by = attempt.by;
   const std::int64_t room_millis =
       report.retry && !report.throttled && task.retries > 0 ? await_room(task.id) : 0;
   const std::uint32_t repeats =
@@ -240,9 +272,11 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
   // A run of throttled attempts is one entry, so that it does not displace the real failures.
   if (repeats > 0) task.failures.pop_back();
   if (!task.failures.empty()) task.failures.back().output.clear();
-  task.failures.push_back({by, step_.wall_millis(), std::move(report.why), std::move(report.output),
-                           report.throttled, repeats});
-  if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
+  attempt.why = std::move(report.why);
+  attempt.output = std::move(report.output);
+  attempt.throttled = report.throttled;
+  attempt.repeats = repeats;
+  note_attempt(task.failures, std::move(attempt));
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());
   task.retry_after_millis = std::max(report.retry_after_millis.value_or(0), min_delay_millis);
@@ -273,68 +307,90 @@ void TaskService::restore() {
   wall_offset_millis_ = step_.wall_millis() - step_.now().millis;
   restore_groups();
   std::vector<std::pair<Revision, EndedTasks::Ended>> ended;
-  std::vector<Task> open;
-  std::map<std::string, Task> cancelled;
+  std::map<Revision, Task> tasks;  // those that anything beyond their retention depends on
   for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
     const std::optional<Register> document = register_of(record.get());
     if (!document || task_id_of(key.value()).contains('/')) continue;
     Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
-    if (task) by_age_.emplace(task->added, task->id);
-    if (task && task->state == TaskState::kCancelled)
-      cancelled.emplace(task->id, *task).first->second.body = {};
     if (!task) {
       step_.count("tasks_unreadable");
-    } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
+      continue;
+    }
+    by_age_.emplace(task->added, task->id);
+    if (task->state == TaskState::kDone || task->state == TaskState::kCancelled)
       ended.push_back({record->version,
                        {task->id, task->ended_wall_millis, retained_bytes({key, record}),
                         has_result({key, record})}});
-      if (task->state == TaskState::kDone) done_.insert(task->id);
-      if (const Claim* claim = claims_.table().find(key.value()); claim && claim->stopping) {
-        task->after.clear();
-        enqueue(*task, Instant{0});
-        queue_.hold(task->id);
-        await_stop(task->id);
-        if (task->deadline_millis > 0)
-          set_deadline(task->id,
-                       step_.now() + Millis{task->deadline_millis + limits::kTaskStopMillis});
-      }
-    } else {
-      open.push_back(*std::move(task));
-    }
+    if (task->state == TaskState::kDone) done_.insert(task->id);
+    task->body = task->result = std::nullopt;
+    if (task->state != TaskState::kDone || !task->parent.empty() || task->tree_cancelled ||
+        task->deleted_tasks > 0)
+      tasks.emplace(task->added, *std::move(task));
   }
-  std::set<std::string_view> older;  // any other dependency is gone, even if its id is in use again
-  for (const auto& [added, id] : by_age_) {
-    if (auto task = cancelled.extract(id)) {
-      std::erase_if(task.mapped().after, [&](const auto& one) { return !older.contains(one); });
-      note_cancelled(task.mapped());
-    }
-    if (!cancelled.empty()) older.insert(id);
+  // A task's parent and its dependencies were added before it. Any other of their ids was reused.
+  for (auto& [added, task] : tasks) {
+    join_tree(task);
+    if (task.state != TaskState::kCancelled) continue;
+    std::erase_if(task.after, [&](const std::string& other) {
+      const Revision other_added = revision_added(ledger_.find(task_key(other)).get());
+      return !other_added || other_added > added;
+    });
+    note_cancelled(task);
   }
   std::ranges::stable_sort(ended, {}, [](const auto& one) { return one.first; });
-  for (auto& [version, task] : ended) ended_.add(std::move(task));
-  // A task's dependencies were added before it.
-  std::ranges::sort(open, {}, &Task::added);
-  for (Task& task : open) {
-    enqueue(task, start_time(task, std::max(backoff_of(task), task.retry_after_millis)));
-    const Claim* claim = claims_.table().find(task_key(task.id).value());
-    const std::int64_t stop_millis = stop_millis_left(task);
-    if (claim != nullptr && task.state == TaskState::kOpen) {
-      queue_.hold(task.id);
-      if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
-      if (const std::int64_t deadline = task.deadline_millis; deadline > 0) {
-        const std::int64_t rest = claim->started_wall_millis + deadline - step_.wall_millis();
-        set_deadline(task.id, step_.now() +
-                                  Millis{std::min(std::max(rest, kDeadlineGraceMillis), deadline)});
-      }
-    } else if (task.state == TaskState::kDead) {
-      ++dead_count_;
-      queue_.set_aside(task.id, ready_at(step_.now(), stop_millis));
-    }
-    if (stop_millis > 0) reserve_slot(task, step_.now() + Millis{stop_millis});
-    remember(std::move(task));
+  for (auto& [version, task] : ended) {
+    if (TaskNode* const node = trees_.find(task.id))
+      task.wall_millis = node->root().last_end_wall_millis;
+    ended_.add(std::move(task));
   }
+  std::erase_if(tasks, [this](const auto& one) {
+    const Task& task = one.second;
+    const Claim* const claim = claims_.table().find(task_key(task.id).value());
+    return task.state == TaskState::kDone ||
+           (task.state == TaskState::kCancelled && (claim == nullptr || !claim->stopping));
+  });
+  for (const auto& [added, task] : tasks)
+    if (!task.parent.empty()) open_join(*trees_.find(task.parent));
+  std::vector<std::string> cancelled;
+  for (auto& [added, task] : tasks) {
+    if (task.state != TaskState::kCancelled && is_in_cancelled_tree(task.id))
+      cancelled.push_back(task.id);
+    restore_open(std::move(task));
+  }
+  const AgentId by(kCoordinatorName);
+  if (!cancelled.empty()) cancelling_.push_front({slice(std::move(cancelled), by), by});
   on_space_changed();
+}
+
+void TaskService::restore_open(Task task) {
+  if (task.state == TaskState::kCancelled) {
+    task.after = task.after_tree = {};
+    enqueue(task, Instant{0});
+    queue_.hold(task.id);
+    await_stop(task.id);
+    if (task.deadline_millis > 0)
+      set_deadline(task.id, step_.now() + Millis{task.deadline_millis + limits::kTaskStopMillis});
+    return;
+  }
+  std::erase_if(task.after_tree, [this](const std::string& id) { return node_of(id) == nullptr; });
+  enqueue(task, start_time(task, std::max(backoff_of(task), task.retry_after_millis)));
+  const Claim* claim = claims_.table().find(task_key(task.id).value());
+  const std::int64_t stop_millis = stop_millis_left(task);
+  if (claim != nullptr && task.state == TaskState::kOpen) {
+    queue_.hold(task.id);
+    if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
+    if (const std::int64_t deadline = task.deadline_millis; deadline > 0) {
+      const std::int64_t rest = claim->started_wall_millis + deadline - step_.wall_millis();
+      set_deadline(task.id,
+                   step_.now() + Millis{std::min(std::max(rest, kDeadlineGraceMillis), deadline)});
+    }
+  } else if (task.state == TaskState::kDead) {
+    ++dead_count_;
+    queue_.set_aside(task.id, ready_at(step_.now(), stop_millis));
+  }
+  if (stop_millis > 0) reserve_slot(task, step_.now() + Millis{stop_millis});
+  remember(std::move(task));
 }
 
 // A worker that gives up because its report cannot be stored has not failed.
@@ -347,7 +403,7 @@ void TaskService::on_space_changed() {
 
 Instant TaskService::next_wake() const {
   if (!step_.may_delete()) return Instant::never();
-  return std::min({queue_.next_wake(),
+  return std::min({queue_.next_wake(), cancelling_.empty() ? Instant::never() : next_slice_at_,
                    by_deadline_.empty() ? Instant::never() : by_deadline_.begin()->first,
                    reserved_slots_.empty() ? Instant::never() : reserved_slots_.begin()->first});
 }
@@ -363,6 +419,7 @@ void TaskService::tick() {
     queue_.finish(reserved_slots_.begin()->second, false);
     reserved_slots_.erase(reserved_slots_.begin());
   }
+  if (!cancelling_.empty() && next_slice_at_ <= step_.now()) cancel_next_slice();
   serve_waiters();
 }
 
@@ -424,6 +481,8 @@ void TaskService::on_clear() {
   by_age_.clear();
   expiries_.clear();
   blocked_.clear();
+  trees_ = {};
+  cancelling_.clear();
   stopping_.clear();
   assignments_.clear();
   unconfirmed_.clear();
@@ -436,9 +495,22 @@ void TaskService::on_clear() {
 }
 
 void TaskService::enqueue(const Task& task, Instant not_before) {
-  queue_.add({task.id, task.needs, task.priority, task.added, task.after, task.group,
-              task.concurrency, task.always, task.rate},
-             not_before);
+  QueuedTask queued{task.id,    task.needs,       task.priority, task.added, task.after,
+                    task.group, task.concurrency, task.always,   task.rate,  task.parent};
+  for (const std::string& id : task.after_tree) {
+    TaskNode& awaited = *node_of(id);
+    keep_tree(awaited);
+    if (queue_.contains(id)) open_join(awaited);
+    queued.after.insert(join_of(id));
+  }
+  TaskNode* const node = trees_.find(task.id);
+  queued.halted = node != nullptr && node->is_halted();
+  // No id has a space.
+  if (!task.fair.empty())
+    queued.share = "customer " + task.fair;
+  else if (!task.parent.empty())
+    queued.share = node->root().id;
+  blocked_.append_range(queue_.add(std::move(queued), not_before));
   if (task.always) delay_clean_up(task.id, task.after);
 }
 
@@ -452,12 +524,21 @@ void TaskService::remember(Task task) {
   active_.emplace(id, std::move(task));
 }
 
-Change TaskService::task_change(const Task& task) {
+Change TaskService::amend(const std::string& id, const std::function<void(Task&)>& edit) {
+  const auto active = active_.find(id);
+  std::optional<Task> ended = active == active_.end() ? find(id) : std::nullopt;
+  Task& task = active != active_.end() ? active->second : ended.value();
+  edit(task);
+  return task_change(task);
+}
+
+Change TaskService::task_change(const Task& task, std::string_view steps) {
   const Key key = task_key(task.id);
   const RecordPtr before = ledger_.find(key);
   const Register earlier = register_of(before.get()).value_or(Register{});
-  return {key, ledger_.system_record(Register{ContentType::kJson, to_json(task, earlier.bytes)},
-                                     before ? before->metadata : Metadata())};
+  return {key,
+          ledger_.system_record(Register{ContentType::kJson, to_json(task, earlier.bytes, steps)},
+                                before ? before->metadata : Metadata())};
 }
 
 }  // namespace waggle::coord

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/excerpt.h"
 #include "base/json/document_fields.h"
 #include "base/json/json_document.h"
 #include "base/limits.h"
@@ -32,6 +33,10 @@ std::size_t bytes_of_document(const Entry& entry, const std::string& json) {
   if (json.size() > limits::kTaskBytes || json.size() * 8 <= limits::kTaskBytes) return json.size();
   const Result<std::string> kept = canonical_json(entry.key.value(), json);
   return kept ? std::max(json.size(), kept->size()) : json.size();
+}
+
+bool is_final(const Entry& report) {
+  return report.metadata.contains(kFinalMetadata);
 }
 
 // A rate holds back the tasks of others as a pause does, so it needs the same permission.
@@ -73,7 +78,9 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
   // A mark tells by this time whether it is the task that was completed.
   if (task && ledger_.is_of_earlier_epoch(mutation))
     task->added_wall_millis = static_cast<std::int64_t>(mutation.hlc.millis());
-  return add(&session, entry, std::move(task), mutation.fence, &author);
+  if (task && !task->parent.empty())
+    return spawn(session, mutation, *std::move(task), document->contains("priority"), author);
+  return add(&session, entry, std::move(task), mutation.work_token(), &author);
 }
 
 Outcome TaskService::add_scheduled(Task task) {
@@ -109,7 +116,9 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
   if (const Status room = queue_.room_for_group(read->group, read->rate); !room)
     return refused(Code::kRejected, Reason::kTooMany, room.error().text);
   for (const std::string& other : read->after) {
-    if (active_.contains(other) || done_.contains(other)) continue;
+    if (done_.contains(other) && !read->after_tree.contains(other)) continue;
+    if ((active_.contains(other) || done_.contains(other)) && !is_in_cancelled_tree(other))
+      continue;
     const RecordPtr record = ledger_.find(task_key(other));
     const bool exists = record && record->live();
     if (exists && read->always) continue;
@@ -143,6 +152,7 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
     ledger_.commit({added});
   step_.count("tasks_added");
   by_age_.emplace(task.added, task.id);
+  join_tree(task);
   enqueue(task, ready_at(step_.now(), delay));
   remember(std::move(task));
   Outcome outcome = ledger_.committed();
@@ -158,7 +168,11 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
   if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
-  if (mutation.was_lost() && report->kind == TaskReport::Kind::kDone)
+  using enum TaskReport::Kind;
+  if (report->kind == kCharge) return charge(mutation, id, *report, author);
+  if (report->kind == kBudget) return set_budget(session, id, report->amount, author);
+  if (report->kind == kStep) return set_step(session, mutation, id, *std::move(report), author);
+  if (mutation.was_lost() && report->kind == kDone)
     return mark_done(session, mutation, id, *std::move(report), author);
   if (std::optional<Outcome> denied =
           rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
@@ -168,7 +182,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   if (found == active_.end()) {
     // The report on a cancelled task shows that its worker has stopped.
     if (held != nullptr && held->stopping && held->token == mutation.fence &&
-        report->kind != TaskReport::Kind::kReopen && report->kind != TaskReport::Kind::kChange &&
+        (report->kind == kDone || report->kind == kFailed) &&
         (session.who == nullptr || may_use_token(session, *held))) {
       claims_.end_stopped(Claim(*held));
       serve_waiters();
@@ -176,52 +190,31 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     return not_open(entry.key, id);
   }
   Task& task = found->second;
-  if (report->kind == TaskReport::Kind::kReopen) return reopen(task, entry, author);
-  if (report->kind == TaskReport::Kind::kChange) return change(session, task, *report, author);
-  if (held == nullptr)
-    return refused(Code::kDenied, Reason::kStaleToken,
-                   fmt::format("the claim on task '{}' has ended, or was never granted", id));
-  if (held->token != mutation.fence)
-    return refused(
-        Code::kDenied,
-        mutation.fence && claims_.table().of_token(mutation.fence) == nullptr ? Reason::kStaleToken
-                                                                              : Reason::kClaimed,
-        fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
-                    id, mutation.fence.value()));
-  // Without a key, a worker may pass its token to a process with any name.
-  if (session.who != nullptr && !may_use_token(session, *held))
-    return refused(
-        Code::kDenied, Reason::kClaimed,
-        fmt::format("the task '{}' is held by another agent; only its holder can report on it",
-                    id));
+  if (report->kind == kReopen) return reopen(task, entry, author);
+  if (report->kind == kChange) return change(session, task, *report, author);
+  if (auto denied = check_holder(session, entry.key, id, mutation.fence)) return *std::move(denied);
   const Claim claim = *held;
-  const AgentId by = worker_name(actor_of(session), claim);
   std::vector<Change> changes;
   std::expected<Permit, WriteRefusal> permit;
-  if (report->kind == TaskReport::Kind::kDone) {
+  if (report->kind == kDone) {
     if (auto too_large = check_result(entry.key, *report)) return *std::move(too_large);
     permit = rules_.admit_attached({Origin::kTask, {}, payer_of(session)}, report->writes);
     if (!permit)
       return refused(permit.error().code, permit.error().reason,
-                     permit.error().text + "; you still hold the task");
+                     permit.error().text + (is_final(entry) ? "" : "; you still hold the task"));
     if (!report->writes.empty()) ledger_.capacity().note_task_data();
-    Metadata metadata{{"task", id}, {"done_by", by.value()}};
+    const TaskFailure attempt = attempt_of(claim, actor_of(session));
+    Metadata metadata{{"task", id}, {"done_by", attempt.by.value()}};
     // A client chooses its own label, so the label cannot identify a quota.
-    if (by != actor_name(author.agent)) metadata["charged_to"] = actor_name(author.agent).value();
+    if (attempt.by != actor_name(author.agent))
+      metadata["charged_to"] = actor_name(author.agent).value();
     for (const ProposedWrite& write : report->writes)
       changes.push_back(
           {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
-    task.reported_under = claim.token;
-    task.result = std::move(report->result);
-    task.retry_wall_millis = 0;
-    task.retry_after_millis = 0;
-    finish(found, TaskState::kDone, by, changes);
-    queue_.finish(id, true);
+    complete(found, attempt, std::move(report->result), changes);
     changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
   } else {
-    task.reported_under = claim.token;
-    fail_attempt(task, by, *std::move(report), changes);
-    changes.push_back(claims_.ended_record(claim, "the attempt failed"));
+    report_failure(session, claim, *std::move(report), changes);
   }
   ledger_.commit(std::move(changes), author, *permit);
   claims_.note_returned(claim);
@@ -232,12 +225,87 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   return outcome;
 }
 
+void TaskService::on_refused(const Session& session, const Mutation& mutation, Outcome& refusal) {
+  const Entry& entry = mutation.entries.front();
+  if (!is_final(entry) || !is_report_or_charge(entry) || !mutation.fence || mutation.resends ||
+      !session.rights->allows(Act::kWrite, entry.key.value()))
+    return;
+  const std::string id(task_id_of(entry.key.value()));
+  const Claim* const held = claims_.table().find(entry.key.value());
+  if (held == nullptr || held->token != mutation.fence || held->stopping) {
+    const std::optional<Task> task = find(id);
+    refusal.attempt_end = task ? end_of_attempt(*task, mutation.fence) : AttemptEnd::kLost;
+    return;
+  }
+  if (member_text(std::get<PutOp>(entry.op).bytes, "state") != R"("done")" || !step_.may_delete() ||
+      check_holder(session, entry.key, id, mutation.fence))
+    return;
+  TaskReport report;
+  report.why = "its result was refused: " + beginning_of(refusal.text, limits::kTaskWhyBytes / 2);
+  report.retry = refusal.reason != Reason::kTooLarge;  // it would be as large again
+  const Claim claim = *held;
+  std::vector<Change> changes;
+  report_failure(session, claim, std::move(report), changes);
+  ledger_.commit(std::move(changes));
+  claims_.note_returned(claim);
+  claims_.drop(claim);
+  refusal.attempt_end = AttemptEnd::kFailed;
+  refusal.revision = ledger_.head();
+  serve_waiters();
+}
+
+std::optional<Outcome> TaskService::check_holder(const Session& session, const Key& named,
+                                                 const std::string& id, FenceToken token) const {
+  const auto denied = [&](Reason reason, std::string text) {
+    return ledger_.refusal(named, Code::kDenied, reason, std::move(text));
+  };
+  if (!active_.contains(id)) return not_open(named, id);
+  const Claim* const held = claims_.table().find(task_key(id).value());
+  if (held == nullptr)
+    return denied(Reason::kStaleToken,
+                  fmt::format("the claim on task '{}' has ended, or was never granted", id));
+  if (held->token != token)
+    return denied(
+        token && claims_.table().of_token(token) == nullptr ? Reason::kStaleToken
+                                                            : Reason::kClaimed,
+        fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
+                    id, token.value()));
+  // Without a key, a worker may pass its token to a process with any name.
+  if (session.who != nullptr && !may_use_token(session, *held))
+    return denied(
+        Reason::kClaimed,
+        fmt::format("the task '{}' is held by another agent; only its holder can report on it",
+                    id));
+  return std::nullopt;
+}
+
+void TaskService::complete(TaskMap::iterator found, const TaskFailure& attempt,
+                           std::optional<Json> result, std::vector<Change>& changes) {
+  const std::string id = found->first;
+  Task& task = found->second;
+  task.reported_under = attempt.token;
+  task.started_wall_millis = attempt.started_wall_millis;
+  task.result = std::move(result);
+  task.retry_wall_millis = task.retry_after_millis = 0;
+  finish(found, TaskState::kDone, attempt.by, changes);
+  queue_.finish(id, true);
+}
+
+void TaskService::report_failure(const Session& session, const Claim& claim, TaskReport report,
+                                 std::vector<Change>& changes) {
+  Task& task = active_.find(task_id_of(claim.pattern))->second;
+  task.reported_under = claim.token;
+  fail_attempt(task, attempt_of(claim, actor_of(session)), std::move(report), changes);
+  changes.push_back(claims_.ended_record(claim, "the attempt failed"));
+}
+
 // A task stored by an older version may exceed today's size limit.
 std::optional<Outcome> TaskService::check_result(const Key& key, const TaskReport& report) const {
   const RecordPtr record = ledger_.find(key);
   const std::size_t current =
       record && record->live()
-          ? size_of(*record->value) + attached_bytes(key.value(), register_in(record.get()))
+          ? size_of(*record->value) + attached_bytes(key.value(), register_in(record.get())) -
+                member_text(register_in(record.get())->bytes, "steps").size()
           : 0;
   if (!report.result ||
       current + to_json(*report.result).size() + kTaskEndBytes <= limits::kValueBytes)
@@ -311,13 +379,13 @@ Outcome TaskService::commit_change(const Task& task, Instant not_before, const A
 }
 
 Outcome TaskService::not_open(const Key& key, const std::string& id) const {
-  const std::optional<Register> document = register_of(ledger_.find(key).get());
-  const Result<Task> task = recover_task(id, document ? document->bytes : "");
+  const std::optional<Task> task = find(id);
   if (!task)
     return ledger_.refusal(key, Code::kRejected, Reason::kInvalid,
                            fmt::format("there is no task '{}'", id));
   return ledger_.refusal(key, Code::kDenied, Reason::kClosed,
-                         fmt::format("the task '{}' is already {}", id, to_text(task->state)));
+                         fmt::format("the task '{}' is already {}", id,
+                                     task->tree_cancelled ? "cancelled" : to_text(task->state)));
 }
 
 }  // namespace waggle::coord

@@ -15,6 +15,7 @@
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/dependencies.h"
 #include "features/claims/claim_record.h"
+#include "features/tasks/task.h"
 #include "protocol/actor.h"
 #include "protocol/detached.h"
 #include "protocol/dry_run.h"
@@ -314,6 +315,10 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (!outcome.text.empty()) outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
   access_.audit_denial(session, outcome);
   filter_.redact(session, outcome);
+  if (outcome.code != Code::kCommitted && mutation.entries.size() == 1)
+    for (KeyspaceHandler* handler : handlers_)
+      if (handler->owns(mutation.entries.front().key.value()))
+        handler->on_refused(session, mutation, outcome);
   if (outcome.returned && outcome.code == Code::kRejected)
     outcome.returned = value_to_return(keys_.objects(), session, mutation, outcome);
   outcome.level = step_.options().level;
@@ -413,8 +418,8 @@ Purpose WritePipeline::purpose_of(const Session& session, const Mutation& mutati
                     register_in(ledger_.find(entry.key).get()) != nullptr))
     return Purpose::kFinish;
   if (works_on_task(session, keys_.gate().claims(),
-                    role.unfenced ? std::nullopt : std::optional(mutation.fence)))
-    return role.is_queue ? Purpose::kFollowUp : Purpose::kProgress;
+                    role.unfenced ? std::nullopt : std::optional(mutation.work_token())))
+    return role.is_queue && !is_spawn(entry) ? Purpose::kFollowUp : Purpose::kProgress;
   return role.starts ? Purpose::kStart : Purpose::kNewWork;
 }
 
@@ -456,7 +461,7 @@ std::optional<Outcome> WritePipeline::check_capacity(const Session& session,
 void WritePipeline::on_lack_of_room(const Session& session, const Mutation& mutation,
                                     Revision heard, Outcome& outcome) {
   const Claims& claims = keys_.gate().claims();
-  const FenceToken token = mutation.fence;
+  const FenceToken token = mutation.work_token();
   note_lack_of_room(ledger_.capacity(), session, claims, token);
   if (outcome.final() || !step_.may_delete() || !works_on_task(session, claims, token)) return;
   const auto precedes_write = [&](const Claim* claim) {

@@ -53,7 +53,7 @@ struct Claim {
   bool of_session = false;      // ends with its holder's session too
   RequestId asked{};            // of a task's or a client's: the request that took it
   std::string key{};            // fingerprint of the holder's public key; empty: there are no keys
-  std::int64_t started_wall_millis = 0;  // of an attempt that has a deadline
+  std::int64_t started_wall_millis = 0;  // of an attempt at a task
   // Its task was cancelled. It grants nothing, and only keeps the task's place in its group until
   // the holder has stopped.
   bool stopping = false;

@@ -7,7 +7,7 @@
 //   holder, process, label, handed_by, token, ttl_ms, of   ("session": ends with it too; "time")
 //   key                                         fingerprint of the holder's, where there are keys
 //   asked                                       of a task's or a client's: the request that took it
-//   started                                     of a task's with a deadline: Unix milliseconds
+//   started                                     of a task's: Unix milliseconds
 //   file                                        the claimed path is no directory
 //   part_of                                     see listed_claims()
 //   ended, token                                nobody holds it, and the checkpoint waits

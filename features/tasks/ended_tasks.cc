@@ -1,42 +1,55 @@
 #include "features/tasks/ended_tasks.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace waggle {
 
 void EndedTasks::add(Ended task) {
-  if (task.unread)
-    unread_.emplace(task.wall_millis, std::move(task));
-  else
-    keep(std::move(task));
+  const List list = task.unread ? kUnread : kKept;
+  const std::int64_t ended_at = task.wall_millis;
+  put(list, ended_at, std::move(task));
 }
 
-void EndedTasks::keep(Ended task) {
-  bytes_ += task.bytes;
-  kept_.emplace(task.wall_millis, std::move(task));
+void EndedTasks::put(List list, std::int64_t wall_millis, Ended task) {
+  if (list == kKept) bytes_ += task.bytes;
+  const auto at = lists_.at(list).emplace(wall_millis, std::move(task));
+  places_.insert_or_assign(at->second.id, Place{list, at});
 }
 
-void EndedTasks::note_read(const std::string& id, std::int64_t ended_at, std::int64_t wall_millis) {
-  const auto [first, last] = unread_.equal_range(ended_at);
-  const auto task = std::find_if(first, last, [&](const auto& one) { return one.second.id == id; });
-  if (task != last) sent_.emplace(wall_millis, std::move(unread_.extract(task).mapped()));
+EndedTasks::Ended EndedTasks::take(const std::string& id) {
+  const Place place = places_.extract(id).mapped();
+  if (place.list == kKept) bytes_ -= place.at->second.bytes;
+  return std::move(lists_.at(place.list).extract(place.at).mapped());
+}
+
+bool EndedTasks::is_in(List list, const std::string& id) const {
+  const auto found = places_.find(id);
+  return found != places_.end() && found->second.list == list;
+}
+
+void EndedTasks::note_read(const std::string& id, std::int64_t wall_millis) {
+  if (is_in(kUnread, id)) put(kSent, wall_millis, take(id));
+}
+
+void EndedTasks::postpone(const std::string& id, std::int64_t wall_millis) {
+  const auto found = places_.find(id);
+  if (found == places_.end() || found->second.at->second.wall_millis >= wall_millis) return;
+  found->second.at->second.wall_millis = wall_millis;
+  if (found->second.list != kSent) add(take(id));
 }
 
 void EndedTasks::confirm_reads(std::int64_t sent_by) {
-  while (!sent_.empty() && sent_.begin()->first <= sent_by)
-    keep(std::move(sent_.extract(sent_.begin()).mapped()));
+  for (ByTime& sent = lists_[kSent]; !sent.empty() && sent.begin()->first <= sent_by;) {
+    Ended task = take(sent.begin()->second.id);
+    task.unread = false;
+    add(std::move(task));
+  }
 }
 
 void EndedTasks::remove(const std::string& id) {
-  for (ByTime* tasks : {&kept_, &unread_, &sent_}) {
-    const auto task =
-        std::ranges::find_if(*tasks, [&](const auto& one) { return one.second.id == id; });
-    if (task == tasks->end()) continue;
-    if (tasks == &kept_) bytes_ -= task->second.bytes;
-    tasks->erase(task);
-    return forget(id);
-  }
+  if (!places_.contains(id)) return;
+  take(id);
+  forget(id);
 }
 
 void EndedTasks::note_cancelled(const std::string& id, Cancelled task) {
@@ -77,27 +90,27 @@ void EndedTasks::unpin(const std::string& id) {
     if (--pins_.at(ids.front()) > 0) continue;
     pins_.erase(ids.front());
     push_dependencies(ids.front(), ids);
-    if (auto overdue = overdue_.extract(ids.front())) keep(std::move(overdue.mapped()));
+    if (is_in(kOverdue, ids.front())) add(take(ids.front()));
   }
 }
 
 std::vector<std::string> EndedTasks::take_due(std::int64_t ended_by, std::uint64_t bytes_max,
                                               std::size_t most) {
   std::vector<std::string> due;
-  for (std::size_t left = most; left > 0 && !unread_.empty() && unread_.begin()->first <= ended_by;
-       --left)
-    keep(std::move(unread_.extract(unread_.begin()).mapped()));
-  for (; !kept_.empty() && due.size() < most; kept_.erase(kept_.begin())) {
-    Ended& oldest = kept_.begin()->second;
-    if (oldest.wall_millis > ended_by && bytes_ <= bytes_max) break;
-    bytes_ -= oldest.bytes;
-    if (pins_.contains(oldest.id)) {
-      overdue_.emplace(oldest.id, oldest);
-    } else {
-      forget(oldest.id);
-      due.push_back(std::move(oldest.id));
-    }
-  }
+  const auto take_oldest = [&](List list) {
+    Ended oldest = take(lists_.at(list).begin()->second.id);
+    if (const std::int64_t ended_at = oldest.wall_millis; pins_.contains(oldest.id))
+      return put(kOverdue, ended_at, std::move(oldest));
+    forget(oldest.id);
+    due.push_back(std::move(oldest.id));
+  };
+  const ByTime& unread = lists_[kUnread];
+  while (!unread.empty() && due.size() < most && unread.begin()->first <= ended_by)
+    take_oldest(kUnread);
+  const ByTime& kept = lists_[kKept];
+  while (!kept.empty() && due.size() < most &&
+         (kept.begin()->first <= ended_by || bytes_ > bytes_max))
+    take_oldest(kKept);
   return due;
 }
 

@@ -2,12 +2,14 @@
 
 // The done and cancelled tasks that a swarm still keeps, and which of them to delete next.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -34,8 +36,10 @@ class EndedTasks {
 
   // The task that ended first is deleted first.
   void add(Ended task);
-  // The result of the task that ended at `ended_at` has been sent to a reader.
-  void note_read(const std::string& id, std::int64_t ended_at, std::int64_t wall_millis);
+  // The task's result has been sent to a reader.
+  void note_read(const std::string& id, std::int64_t wall_millis);
+  // A kept task counts as having ended no earlier than this.
+  void postpone(const std::string& id, std::int64_t wall_millis);
   // The results that were sent by that time have arrived, and can be deleted early.
   void confirm_reads(std::int64_t sent_by);
   // A pinned task is not deleted. Pins are counted, and may be set before the task ends.
@@ -57,19 +61,31 @@ class EndedTasks {
  private:
   using ByTime = std::multimap<std::int64_t, Ended>;
 
-  void keep(Ended task);
+  // The first three are sorted by the end, and kSent by the time of note_read().
+  enum List : std::uint8_t {
+    kKept,
+    kUnread,
+    kOverdue,  // were due while pinned
+    kSent,
+  };
+  struct Place {
+    List list;
+    ByTime::iterator at;
+  };
+
+  void put(List list, std::int64_t wall_millis, Ended task);
+  // REQUIRES: it is kept.
+  Ended take(const std::string& id);
+  [[nodiscard]] bool is_in(List list, const std::string& id) const;
   void push_dependencies(const std::string& id, std::deque<std::string>& ids) const;
   void forget(const std::string& id);
 
   std::map<std::string, Cancelled> cancelled_;
   std::set<std::pair<std::string, std::string>> edges_;  // from a dependency to a cancelled task
-  // A task is in one of these three, or in overdue_.
-  ByTime kept_;              // by their end
-  ByTime unread_;            // by their end
-  ByTime sent_;              // by the time of note_read()
-  std::uint64_t bytes_ = 0;  // of kept_
+  std::array<ByTime, 4> lists_;
+  std::unordered_map<std::string, Place> places_;
+  std::uint64_t bytes_ = 0;  // of kKept
   std::map<std::string, std::size_t> pins_;
-  std::map<std::string, Ended> overdue_;  // were due while pinned
 };
 
 }  // namespace waggle

@@ -29,6 +29,11 @@ inline constexpr std::int64_t kTaskStopMillis = 6'000;
 // The dependents that one cancellation rewrites. Beyond: `rejected`.
 inline constexpr std::size_t kCancelledDependents = 20'000;
 inline constexpr std::size_t kCancelledDependentsBytes = std::size_t{64} << 20;
+inline constexpr std::size_t kTreeDepth = 64;  // levels below the root
+// The tasks of a cancelled tree that one step rewrites. The others follow, and cannot start.
+inline constexpr std::size_t kCancelledPerSlice = 1'000;
+inline constexpr std::size_t kStepNameBytes = 256;
+inline constexpr std::size_t kChargingAttempts = 8;  // whose repeated charges a task recognizes
 // How long one throttled attempt holds back its group. Its own task waits for all that it asked.
 inline constexpr std::int64_t kThrottleMillisMin = 100;
 inline constexpr std::int64_t kThrottleMillisMax = std::int64_t{3600} * 1000;

@@ -5,11 +5,15 @@
 
 #include <fmt/format.h>
 
+#include "base/hash.h"
 #include "base/json/object_writer.h"
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/time.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
+#include "protocol/claim_end.h"
+#include "protocol/mutation.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -29,6 +33,79 @@ Status read_set(const DocumentFields& fields, const char* name, std::size_t most
   Status read = fields.read_names(name, 0, most, check, names);
   out.insert(names.begin(), names.end());
   return read;
+}
+
+Status read_amount(const DocumentFields& fields, const char* name, Amount& out) {
+  const Json* const value = fields.find(name);
+  if (value == nullptr) return {};
+  const Result<Amount> amount = parse_amount(value->dump());
+  if (!amount || *amount < 0)
+    return fields.wrong(name, "a number that is not negative, with at most 18 decimals", *value);
+  out = *amount;
+  return {};
+}
+
+Status read_tree(const DocumentFields& fields, Task& task) {
+  for (const auto& read :
+       {read_set(fields, "after_tree", limits::kTaskAfter, check_task_id, task.after_tree),
+        fields.read_text("parent", limits::kIdBytes, task.parent),
+        fields.read_text("fair", limits::kIdBytes, task.fair),
+        fields.find("budget") != nullptr ? read_amount(fields, "budget", task.budget.emplace())
+                                         : Status()})
+    if (!read) return read;
+  task.after.insert_range(task.after_tree);
+  if (task.after.size() > limits::kTaskAfter)
+    return failed(
+        Code::kRejected,
+        fmt::format(R"(task: "after" and "after_tree" may name at most {} tasks together)",
+                    limits::kTaskAfter));
+  return task.parent.empty() ? Status() : check_task_id(task.parent);
+}
+
+Status read_amendment(const DocumentFields& fields, TaskReport& report) {
+  if (report.kind != TaskReport::Kind::kStep) {
+    if (fields.find("amount") == nullptr) return failed(Code::kRejected, R"("amount" is missing)");
+    return fields.only({"state", "amount", "number"})
+        .and_then([&] { return read_amount(fields, "amount", report.amount); })
+        .and_then([&] { return fields.read_whole("number", 1, kLatest, report.number); });
+  }
+  for (const auto& read : {fields.only({"state", "name", "started", "result"}),
+                           fields.read_text("name", limits::kStepNameBytes, report.step),
+                           fields.read_text("started", limits::kIdBytes, report.started)})
+    if (!read) return read;
+  if (report.step.empty()) return failed(Code::kRejected, "a step needs a name");
+  if (const Json* result = fields.find("result")) report.result = *result;
+  // The task's document, its steps and this step enclose it.
+  if (report.result && nesting_of(*report.result) + 3 > kJsonNestingMax)
+    return failed(Code::kRejected,
+                  fmt::format("a step's result may have at most {} levels", kJsonNestingMax - 3));
+  if (report.result && !report.started.empty())
+    return failed(Code::kRejected, R"("started" excludes "result")");
+  return {};
+}
+
+Status read_charges(const DocumentFields& fields, Task& task) {
+  const Json* const charges = fields.find("charges");
+  if (charges == nullptr) return {};
+  if (charges->object() == nullptr) return fields.wrong("charges", "an object", *charges);
+  for (const auto& [token, last] : *charges->object())
+    if (!last.natural(task.charges[FenceToken(parse_number<std::uint64_t>(token).value_or(0))]))
+      return fields.wrong("charges", "numbers", last);
+  return {};
+}
+
+// Empty unless the write puts a document on a task's key.
+std::string_view member_written(const Entry& write, std::string_view name) {
+  const auto* const put = std::get_if<PutOp>(&write.op);
+  return put != nullptr && is_task_key(write.key.value()) ? member_text(put->bytes, name) : "";
+}
+
+// A large member is in the document only as its stub.
+void copy_member(ObjectWriter& out, std::string_view earlier, const std::string& name) {
+  if (earlier.empty()) return;
+  for (const std::string& stored : {name, name + "_detached"})
+    if (const std::string_view text = member_text(earlier, stored); !text.empty())
+      return out.add_json(stored, text);
 }
 
 Status read_group_limits(const DocumentFields& fields, Task& task) {
@@ -87,7 +164,7 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
         fields.read_flag("always", task.always),
         fields.read_whole("retries", 0, limits::kTaskRetries, task.retries),
         fields.read_whole("backoff_ms", 0, limits::kTaskBackoffMillisMax, task.backoff_millis),
-        read_schedule(fields, task)})
+        read_schedule(fields, task), read_tree(fields, task)})
     if (!read) return std::unexpected(read.error());
   if (task.after.contains(task.id))
     return failed(Code::kRejected, "task: \"after\": a task cannot depend on itself");
@@ -104,13 +181,18 @@ Status read_failures(const DocumentFields& fields, const char* name,
     const DocumentFields of(kTask, *item.object());
     TaskFailure failure;
     std::string by;
+    std::uint64_t token = 0;
     for (const auto& read : {of.read_text("by", 2 * limits::kIdBytes, by),
                              of.read_whole("at", 0, kLatest, failure.wall_millis),
                              of.read_text("why", limits::kTaskWhyBytes, failure.why),
                              of.read_text("output", limits::kTaskOutputBytes, failure.output),
                              of.read_flag("throttled", failure.throttled),
-                             of.read_whole("repeats", 0, UINT32_MAX, failure.repeats)})
+                             of.read_whole("repeats", 0, UINT32_MAX, failure.repeats),
+                             of.read_whole("token", 0, kLatest, token),
+                             of.read_whole("started_at", 0, kLatest, failure.started_wall_millis),
+                             of.read_flag("lost", failure.lost)})
       if (!read) return read;
+    failure.token = FenceToken(token);
     failure.by = AgentId(by);
     failures.push_back(std::move(failure));
   }
@@ -124,6 +206,9 @@ Json failures_json(const std::vector<TaskFailure>& failures) {
     if (!failure.output.empty()) one["output"] = failure.output;
     if (failure.throttled) one["throttled"] = true;
     if (failure.repeats > 0) one["repeats"] = failure.repeats;
+    if (failure.token) one["token"] = failure.token.value();
+    if (failure.started_wall_millis > 0) one["started_at"] = failure.started_wall_millis;
+    if (failure.lost) one["lost"] = true;
     list.emplace_back(std::move(one));
   }
   return list;
@@ -155,6 +240,56 @@ std::map<std::string, DependencyOutcome> dependency_outcomes(std::string_view gr
   return outcomes;
 }
 
+bool amends_task(const Entry& write) {
+  const std::string_view state = member_written(write, "state");
+  return state == R"("charge")" || state == R"("step")" || state == R"("budget")";
+}
+
+bool is_report_or_charge(const Entry& write) {
+  const std::string_view state = member_written(write, "state");
+  return state == R"("done")" || state == R"("failed")" || state == R"("charge")";
+}
+
+bool is_spawn(const Entry& write) {
+  return !member_written(write, "parent").empty();
+}
+
+std::string child_id(std::string_view parent, std::string_view name) {
+  constexpr std::size_t kHashDigits = 20;
+  std::string id = fmt::format("{}.{}", parent, name);
+  if (!name.contains('.') && check_task_id(id)) return id;
+  return fmt::format("{}.{}", parent.substr(0, limits::kIdBytes - kHashDigits - 1),
+                     to_hex(hash128(fmt::format("{} {}", parent, name))).substr(0, kHashDigits));
+}
+
+AttemptEnd end_of_attempt(const Task& task, FenceToken token) {
+  if (task.state == TaskState::kDone && task.reported_under == token) return AttemptEnd::kDone;
+  if (const auto failure = std::ranges::find(task.failures, token, &TaskFailure::token);
+      failure != task.failures.end()) {
+    if (failure->lost) return AttemptEnd::kLost;
+    if (failure->why == kDeadlinePassed) return AttemptEnd::kTimedOut;
+    return failure->throttled ? AttemptEnd::kThrottled : AttemptEnd::kFailed;
+  }
+  const auto stop = std::ranges::find(task.stops, token, &TaskFailure::token);
+  if (stop != task.stops.end() && stop->why != "cancelled")
+    return stop->lost ? AttemptEnd::kLost : AttemptEnd::kGivenBack;
+  // The cancellation of a prefetched task lists no attempt.
+  return task.state == TaskState::kCancelled && is_last_attempt(task, token)
+             ? AttemptEnd::kCancelled
+             : AttemptEnd::kLost;
+}
+
+bool is_last_attempt(const Task& task, FenceToken token) {
+  const auto is_later = [&](const TaskFailure& one) { return one.token > token; };
+  return task.reported_under <= token && std::ranges::none_of(task.failures, is_later) &&
+         std::ranges::none_of(task.stops, is_later);
+}
+
+void note_attempt(std::vector<TaskFailure>& attempts, TaskFailure attempt) {
+  attempts.push_back(std::move(attempt));
+  if (attempts.size() > limits::kTaskFailures) attempts.erase(attempts.begin());
+}
+
 Key task_key(std::string_view id) {
   return Key(std::string(kTaskKeys).append(id));
 }
@@ -168,7 +303,7 @@ std::string_view task_id_of(std::string_view key) {
 }
 
 Status check_task_id(std::string_view id) {
-  return check_document_id("task", id, "._:-");
+  return check_document_id("task", id, kTaskIdMarks);
 }
 
 Status check_task_group(std::string_view name) {
@@ -202,9 +337,10 @@ Result<Task> read_task(std::string_view id, std::string_view json) {
 
 Result<Task> read_task(std::string_view id, const Object& document) {
   static const std::set<std::string, std::less<>> kGiven = {
-      "title",   "body",        "needs",       "priority",   "after",
-      "retries", "backoff_ms",  "deadline_ms", "not_before", "delay_ms",
-      "group",   "concurrency", "traceparent", "always",     "rate"};
+      "title",      "body",        "needs",       "priority",   "after",
+      "retries",    "backoff_ms",  "deadline_ms", "not_before", "delay_ms",
+      "group",      "concurrency", "traceparent", "always",     "rate",
+      "after_tree", "budget",      "fair",        "parent"};
   if (Status shape = check_task_id(id); !shape) return std::unexpected(std::move(shape.error()));
   const DocumentFields fields(kTask, document);
   if (Status known = fields.only(kGiven); !known) return std::unexpected(std::move(known.error()));
@@ -244,6 +380,10 @@ Result<TaskReport> read_task_report(const Object& document) {
   } else if (state == "open") {
     report.kind = document.size() == 1 ? TaskReport::Kind::kReopen : TaskReport::Kind::kChange;
     read = read_task_change(fields, report);
+  } else if (state == "charge" || state == "budget" || state == "step") {
+    using enum TaskReport::Kind;
+    report.kind = state == "charge" ? kCharge : state == "step" ? kStep : kBudget;
+    read = read_amendment(fields, report);
   } else {
     return fields.wrong("state", "done, failed, or open (to retry a dead task)", json_text(state));
   }
@@ -251,43 +391,88 @@ Result<TaskReport> read_task_report(const Object& document) {
   return report;
 }
 
-std::string to_json(const Task& task, std::string_view earlier) {
+std::string to_json(const Task& task, std::string_view earlier, std::string_view steps) {
   ObjectWriter out;
   out.add("added", task.added.value());
   out.add("added_at", task.added_wall_millis);
-  if (!task.after.empty()) out.add("after", json_texts(task.after));
+  std::vector<std::string> after;
+  std::ranges::set_difference(task.after, task.after_tree, std::back_inserter(after));
+  if (!after.empty()) out.add("after", json_texts(after));
+  if (!task.after_tree.empty()) out.add("after_tree", json_texts(task.after_tree));
   if (task.always) out.add("always", true);
   if (task.attempts > 0) out.add("attempts", task.attempts);
   out.add("backoff_ms", task.backoff_millis);
-  if (task.body) {
+  if (task.body)
     out.add("body", *task.body);
-  } else if (const std::string_view body = member_text(earlier, "body"); !body.empty()) {
-    out.add_json("body", body);
-  } else if (const std::string_view stub = member_text(earlier, "body_detached"); !stub.empty()) {
-    out.add_json("body_detached", stub);
-  }
+  else
+    copy_member(out, earlier, "body");
+  if (task.budget) out.add("budget", amount_json(*task.budget));
   out.add("by", task.by.value());
+  Object charges;
+  for (const auto& [token, last] : task.charges) charges[std::to_string(token.value())] = last;
+  if (!charges.empty()) out.add("charges", std::move(charges));
   if (!task.group.empty()) out.add("concurrency", task.concurrency);
+  if (task.cost > 0) out.add("cost", amount_json(task.cost));
   if (task.deadline_millis > 0) out.add("deadline_ms", task.deadline_millis);
+  if (task.deleted_cost > 0) out.add("deleted_cost", amount_json(task.deleted_cost));
+  if (task.deleted_tasks > 0) out.add("deleted_tasks", task.deleted_tasks);
   if (task.ended_wall_millis > 0) out.add("ended_at", task.ended_wall_millis);
   if (!task.ended_by.empty()) out.add("ended_by", task.ended_by.value());
   if (task.expires_wall_millis > 0) out.add("expires_at", task.expires_wall_millis);
   if (!task.failures.empty()) out.add("failures", failures_json(task.failures));
+  if (!task.fair.empty()) out.add("fair", task.fair);
   if (!task.group.empty()) out.add("group", task.group);
   if (!task.needs.empty()) out.add("needs", json_texts(task.needs));
   if (task.not_before_wall_millis > 0) out.add("not_before", task.not_before_wall_millis);
+  if (!task.parent.empty()) out.add("parent", task.parent);
   if (task.priority != 0) out.add("priority", task.priority);
   if (task.rate.starts > 0) out.add("rate", to_text(task.rate));
   if (task.reported_under) out.add("reported_under", task.reported_under.value());
-  if (task.result) out.add("result", *task.result);
+  if (task.result)
+    out.add("result", *task.result);
+  else if (task.state == TaskState::kDone)
+    copy_member(out, earlier, "result");
   out.add("retries", task.retries);
   if (task.retry_after_millis > 0) out.add("retry_after_ms", task.retry_after_millis);
   if (task.retry_wall_millis > 0) out.add("retry_at", task.retry_wall_millis);
+  if (task.started_wall_millis > 0) out.add("started_at", task.started_wall_millis);
   out.add("state", to_text(task.state));
+  if (task.state == TaskState::kOpen || task.state == TaskState::kDead) {
+    if (steps.empty()) steps = member_text(earlier, "steps");
+    if (!steps.empty()) out.add_json("steps", steps);
+  }
   if (!task.stops.empty()) out.add("stops", failures_json(task.stops));
   out.add("title", task.title);
   if (!task.traceparent.empty()) out.add("traceparent", task.traceparent);
+  if (task.tree_cancelled) out.add("tree_cancelled", true);
   return std::move(out).finish();
+}
+
+Json::Array attempts_json(const Task& task) {
+  Json::Array items;
+  const auto add = [&](const TaskFailure& attempt, std::string_view outcome) -> Json& {
+    Json& item = items.emplace_back(Json::object(
+        {{"worker", attempt.by.value()}, {"outcome", outcome}, {"ended_ms", attempt.wall_millis}}));
+    return attempt.started_wall_millis > 0 ? item.set("started_ms", attempt.started_wall_millis)
+                                           : item;
+  };
+  auto stop = task.stops.begin();
+  const auto add_stops_before = [&](std::int64_t at) {
+    for (; stop != task.stops.end() && stop->wall_millis < at; ++stop) add(*stop, stop->why);
+  };
+  for (const TaskFailure& failure : task.failures) {
+    add_stops_before(failure.wall_millis);
+    Json& item = add(failure, "failed").set("why", failure.why);
+    if (!failure.output.empty()) item.set("output", failure.output);
+  }
+  add_stops_before(INT64_MAX);
+  if (task.state == TaskState::kDone)
+    add({.by = task.ended_by,
+         .wall_millis = task.ended_wall_millis,
+         .why = {},
+         .started_wall_millis = task.started_wall_millis},
+        "done");
+  return items;
 }
 
 Result<Task> recover_task(std::string_view id, std::string_view json) {
@@ -312,6 +497,11 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
         fields.read_whole("ended_at", 0, kLatest, task->ended_wall_millis),
         fields.read_whole("expires_at", 0, kLatest, task->expires_wall_millis),
         fields.read_whole("reported_under", 0, kLatest, reported_under),
+        fields.read_whole("started_at", 0, kLatest, task->started_wall_millis),
+        fields.read_whole("deleted_tasks", 0, kLatest, task->deleted_tasks),
+        fields.read_flag("tree_cancelled", task->tree_cancelled),
+        read_amount(fields, "cost", task->cost),
+        read_amount(fields, "deleted_cost", task->deleted_cost), read_charges(fields, *task),
         read_failures(fields, "failures", task->failures),
         read_failures(fields, "stops", task->stops)})
     if (!read) return std::unexpected(read.error());

@@ -4,10 +4,12 @@
 // there, the coordinator keeps it. Who works on it holds a claim on its key, and says how it ended
 // by putting a TaskReport there.
 //
-//   given    title, body, needs, priority, after, always, retries, backoff_ms, deadline_ms,
-//            not_before or delay_ms, group, concurrency, rate, traceparent
+//   given    title, body, needs, priority, after, after_tree, always, retries, backoff_ms,
+//            deadline_ms, not_before or delay_ms, group, concurrency, rate, traceparent, budget,
+//            fair, parent
 //   added    by, added_at, added, expires_at, state; attempts, failures, stops, retry_at,
-//            retry_after_ms; ended_at, ended_by, reported_under, result
+//            retry_after_ms; steps; cost, charges; started_at, ended_at, ended_by, reported_under,
+//            result; tree_cancelled, deleted_tasks, deleted_cost
 //   granted  outcomes, only in the copy that the worker of an "always" task gets
 
 #include <cstdint>
@@ -22,11 +24,15 @@
 #include "base/json/json_document.h"
 #include "base/status.h"
 #include "consensus/proposed_write.h"
+#include "crdt/amount_json.h"
 #include "features/tasks/rate.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/task_attempt.h"
 #include "protocol/work_keys.h"
 
 namespace waggle {
+
+struct Entry;
 
 enum class TaskState : std::uint8_t {
   kOpen,  // waits, is ready, or is worked on
@@ -44,6 +50,9 @@ struct TaskFailure {
   std::string output{};       // the end of what the work printed; only the last failure keeps it
   bool throttled = false;     // it used no attempt
   std::uint32_t repeats = 0;  // the throttled attempts just before it, whose entries it replaced
+  FenceToken token{};
+  std::int64_t started_wall_millis = 0;
+  bool lost = false;  // its claim expired, or its worker was lost
   friend bool operator==(const TaskFailure&, const TaskFailure&) = default;
 };
 
@@ -54,7 +63,8 @@ struct Task {
   std::optional<Json> body;
   std::set<std::string> needs;
   std::int32_t priority = 0;
-  std::set<std::string> after;
+  std::set<std::string> after;       // in the document, without those of `after_tree`
+  std::set<std::string> after_tree;  // of `after`, those whose descendants must end too
   bool always = false;        // it also runs if tasks of `after` are dead, cancelled or blocked
   std::uint32_t retries = 3;  // so often again after a first attempt
   std::int64_t backoff_millis = 1'000;  // before the second attempt; doubled with each further one
@@ -66,6 +76,9 @@ struct Task {
   std::uint32_t concurrency = 0;  // of the group
   Rate rate;
   std::string traceparent;
+  std::string parent;
+  std::string fair;              // the customer with whose other tasks it takes turns
+  std::optional<Amount> budget;  // for it and its descendants
   std::int64_t added_wall_millis = 0;
   Revision added;
 
@@ -74,12 +87,19 @@ struct Task {
   std::vector<TaskFailure> failures;  // the last limits::kTaskFailures of them
   // The last runs that ended without a report or a failure. `why` is their outcome.
   std::vector<TaskFailure> stops;
-  std::int64_t retry_wall_millis = 0;   // not before; 0: at once
-  std::int64_t retry_after_millis = 0;  // the delay that the last failure asked for
+  std::int64_t retry_wall_millis = 0;    // not before; 0: at once
+  std::int64_t retry_after_millis = 0;   // the delay that the last failure asked for
+  std::int64_t started_wall_millis = 0;  // of the attempt that completed it
   std::int64_t ended_wall_millis = 0;
   AgentId ended_by;
   FenceToken reported_under;  // of the last attempt that reported its end itself
   std::optional<Json> result;
+  Amount cost;
+  std::map<FenceToken, std::uint64_t> charges;  // the last number of each of the latest attempts
+  bool tree_cancelled = false;                  // it was done, and its descendants were cancelled
+  // Its descendants whose records are no longer kept.
+  std::uint64_t deleted_tasks = 0;
+  Amount deleted_cost;
 
   [[nodiscard]] bool was_throttled() const {
     return !failures.empty() && failures.back().throttled;
@@ -89,9 +109,9 @@ struct Task {
 
 // What is put on the key of a task that is there. The first two by who holds its claim.
 struct TaskReport {
-  enum class Kind : std::uint8_t { kDone, kFailed, kReopen, kChange };
+  enum class Kind : std::uint8_t { kDone, kFailed, kReopen, kChange, kCharge, kBudget, kStep };
   Kind kind = Kind::kDone;
-  std::optional<Json> result;                      // of kDone
+  std::optional<Json> result;                      // of kDone and kStep
   std::vector<ProposedWrite> writes;               // of kDone: committed with it
   std::string why;                                 // of kFailed
   std::string output;                              // of kFailed
@@ -102,7 +122,28 @@ struct TaskReport {
   std::optional<std::int64_t> priority;
   std::optional<std::int64_t> not_before_wall_millis;
   std::optional<std::int64_t> delay_millis;
+  Amount amount;             // of kCharge and kBudget
+  std::uint64_t number = 0;  // of kCharge: rises within an attempt, so that a repeat is ignored
+  // Of kStep. With neither `started` nor `result`, the step is forgotten.
+  std::string step;
+  std::string started;  // the id of a run that must be the only one
 };
+
+// True for a charge, a step or a new budget, none of which ends an attempt.
+[[nodiscard]] bool amends_task(const Entry& write);
+[[nodiscard]] bool is_report_or_charge(const Entry& write);
+[[nodiscard]] bool is_spawn(const Entry& write);
+[[nodiscard]] inline bool keeps_task_claim(const Entry& write) {
+  return amends_task(write) || is_spawn(write);
+}
+// "PARENT.NAME", or an id with a hash if that would be invalid or ambiguous.
+[[nodiscard]] std::string child_id(std::string_view parent, std::string_view name);
+// Of an attempt whose claim has ended. One that the task no longer lists counts as lost.
+[[nodiscard]] AttemptEnd end_of_attempt(const Task& task, FenceToken token);
+// True if no attempt has ended after this one.
+[[nodiscard]] bool is_last_attempt(const Task& task, FenceToken token);
+// Appends to `failures` or `stops`, of which only the last limits::kTaskFailures are kept.
+void note_attempt(std::vector<TaskFailure>& attempts, TaskFailure attempt);
 
 // What became of a dependency of an "always" task.
 struct DependencyOutcome {
@@ -132,9 +173,12 @@ struct DependencyOutcome {
 [[nodiscard]] Result<TaskReport> read_task_report(const Json::Object& document);
 // What to_json() made. Errors: the same, for what this program can't have written.
 [[nodiscard]] Result<Task> recover_task(std::string_view id, std::string_view json);
-// A body that `task` lacks is copied from `earlier`, the task's previous document, without being
-// parsed.
-[[nodiscard]] std::string to_json(const Task& task, std::string_view earlier = {});
+// A body, steps or a result that are not given are copied from `earlier`, the task's previous
+// document, without being parsed. A task that has ended has no steps.
+[[nodiscard]] std::string to_json(const Task& task, std::string_view earlier = {},
+                                  std::string_view steps = {});
+// The attempts that have ended and are still listed, oldest first, as in the reply TaskAttempt.
+[[nodiscard]] Json::Array attempts_json(const Task& task);
 
 // Before the next attempt, after so many failed ones: limits::kTaskBackoffMillisMax at most.
 [[nodiscard]] std::int64_t backoff_of(const Task& task);

@@ -17,9 +17,9 @@
 namespace waggle {
 namespace {
 
-constexpr std::array<std::string_view, 12> kStageNames = {
-    "waits",     "ready", "held",   "later", "dead",   "done",
-    "cancelled", "open",  "active", "ended", "paused", "throttled"};
+constexpr std::array<std::string_view, 13> kStageNames = {
+    "waits", "ready",  "held",  "later",  "dead",      "done",       "cancelled",
+    "open",  "active", "ended", "paused", "throttled", "over_budget"};
 
 Status check_stage_name(std::string_view name) {
   if (std::ranges::count(kStageNames, name) > 0) return {};

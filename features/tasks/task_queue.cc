@@ -77,11 +77,13 @@ TaskQueue::Place TaskQueue::place_of(const Slot& slot) {
 }
 
 void TaskQueue::place(const Slot& slot) {
-  if (slot.held || slot.waits()) return;
+  if (slot.held || slot.waits() || is_join(slot.task.id)) return;
   if (slot.not_before > Instant{0}) {
     later_.emplace(slot.not_before, slot.task.id);
+  } else if (slot.task.halted) {
+    halted_.insert(kind_of(slot), {}, place_of(slot));
   } else {
-    ready_[kind_of(slot)].insert(place_of(slot));
+    ready_.insert(kind_of(slot), slot.task.share, place_of(slot));
     if (line_.size() > 0) fresh_.insert(place_of(slot));
   }
 }
@@ -89,10 +91,10 @@ void TaskQueue::place(const Slot& slot) {
 void TaskQueue::displace(const Slot& slot) {
   later_.erase({slot.not_before, slot.task.id});
   fresh_.erase(place_of(slot));
-  const auto same = ready_.find(kind_of(slot));
-  if (same == ready_.end()) return;
-  same->second.erase(place_of(slot));
-  if (same->second.places().empty()) ready_.erase(same);
+  if (slot.task.halted)
+    halted_.erase(kind_of(slot), {}, place_of(slot));
+  else
+    ready_.erase(kind_of(slot), slot.task.share, place_of(slot));
 }
 
 void TaskQueue::join_group(const Slot& slot) {
@@ -102,8 +104,8 @@ void TaskQueue::join_group(const Slot& slot) {
   if (group.limits.size() == 1) group.settings = settings_of(slot.task.group);
   if (const Rate rate = slot.task.rate; rate.starts > 0)
     group.rates[rate.window_millis].insert({rate.starts, slot.task.added});
-  apply_rates(slot.task.group, group);
   if (slot.held) ++group.held;
+  apply_rates(slot.task.group, group);
 }
 
 void TaskQueue::leave_group(const Slot& slot) {
@@ -118,6 +120,7 @@ void TaskQueue::leave_group(const Slot& slot) {
     apply_rates(slot.task.group, group);
   }
   if (slot.held) --group.held;
+  ready_.set_open(slot.task.group, group.limits.empty() || !group.closed());
   if (!group.limits.empty()) return;
   throttled_.erase({group.opens_at, slot.task.group});
   groups_.erase(found);
@@ -137,6 +140,7 @@ void TaskQueue::apply_rates(const std::string& name, Group& group) {
   if (group.opens_at < before) opened_groups_.insert(name);
   throttled_.erase({before, name});
   if (group.opens_at > Instant{0}) throttled_.emplace(group.opens_at, name);
+  ready_.set_open(name, !group.closed());
 }
 
 GroupSettings TaskQueue::settings_of(const std::string& group) const {
@@ -182,7 +186,7 @@ bool TaskQueue::is_open(const std::string& group) const {
   return group.empty() || !groups_.at(group).closed();
 }
 
-void TaskQueue::add(QueuedTask task, Instant not_before) {
+std::vector<std::string> TaskQueue::add(QueuedTask task, Instant not_before) {
   const std::string id = task.id;
   WAGGLE_CHECK(!tasks_.contains(id));
   Slot slot{std::move(task), not_before, false, {}, {}};
@@ -191,7 +195,46 @@ void TaskQueue::add(QueuedTask task, Instant not_before) {
       add_dependency(slot, found->second);
   spread_stuck(slot);
   join_group(slot);
-  place(tasks_.emplace(id, std::move(slot)).first->second);
+  ready_.join(slot.task.share, slot.task.added);
+  Slot& added = tasks_.emplace(id, std::move(slot)).first->second;
+  place(added);
+  std::vector<std::string> stuck;
+  for (const std::string& tree : {id, added.task.parent})
+    if (const auto join = tasks_.find(join_of(tree)); join != tasks_.end()) {
+      add_dependency(join->second, added);
+      stuck.append_range(spread_stuck(join->second));
+      if (added.stuck()) stuck.push_back(join->first);
+    }
+  return stuck;
+}
+
+void TaskQueue::add_join(const std::string& id, const std::string& parent, Revision added) {
+  add({join_of(id), {}, 0, added, {id}}, Instant{0});
+  if (parent.empty()) return;
+  Slot& outer = tasks_.at(join_of(parent));
+  add_dependency(outer, tasks_.at(join_of(id)));
+  spread_stuck(outer);
+}
+
+const std::string* TaskQueue::waiter_among(const std::set<std::string>& after,
+                                           const std::string& id) const {
+  std::set<std::string_view> seen{id};
+  for (std::vector<std::string_view> stack{id}; !stack.empty() && !after.empty();) {
+    const Slot& slot = tasks_.find(stack.back())->second;
+    stack.pop_back();
+    if (after.contains(slot.task.id)) return &slot.task.id;
+    for (const std::string& next : slot.waited_for_by)
+      if (seen.insert(next).second) stack.emplace_back(next);
+  }
+  return nullptr;
+}
+
+void TaskQueue::set_halted(const std::string& id, bool halted) {
+  Slot& slot = tasks_.at(id);
+  if (slot.task.halted == halted) return;
+  displace(slot);
+  slot.task.halted = halted;
+  place(slot);
 }
 
 void TaskQueue::hold(std::string_view id) {
@@ -200,6 +243,7 @@ void TaskQueue::hold(std::string_view id) {
   displace(found->second);
   leave_group(found->second);
   found->second.held = true;
+  ready_.note_start(found->second.task.share);
   join_group(found->second);
 }
 
@@ -229,6 +273,7 @@ std::vector<std::string> TaskQueue::set_aside(std::string_view id, Instant stopp
   WAGGLE_CHECK(found != tasks_.end());
   displace(found->second);
   leave_group(found->second);
+  if (found->second.runs()) ready_.note_stop(found->second.task.share);
   found->second.held = found->second.aside = true;
   found->second.stopped_at = stopped_at;
   return spread_stuck(found->second);
@@ -250,6 +295,7 @@ void TaskQueue::give_back(std::string_view id, Instant not_before) {
   const auto found = tasks_.find(id);
   WAGGLE_CHECK(found != tasks_.end() && found->second.held);
   leave_group(found->second);
+  if (found->second.runs()) ready_.note_stop(found->second.task.share);
   found->second.held = found->second.aside = false;
   spread_stuck(found->second);
   join_group(found->second);
@@ -263,23 +309,39 @@ void TaskQueue::finish(std::string_view id, bool done) {
   const Slot slot = std::move(found->second);
   displace(slot);
   leave_group(slot);
+  if (slot.runs()) ready_.note_stop(slot.task.share);
+  ready_.leave(slot.task.share);
   tasks_.erase(found);
+  if (is_join(slot.task.id)) ended_trees_.emplace_back(task_of_slot(slot.task.id));
   for (const std::string& other : slot.waits_for)
     if (const auto one = tasks_.find(other); one != tasks_.end())
       one->second.waited_for_by.erase(slot.task.id);
   for (const std::string& other : slot.waited_for_by) {
     Slot& next = tasks_.find(other)->second;
-    WAGGLE_CHECK(done || next.task.always, "what comes after it would wait for ever");
+    WAGGLE_CHECK(done || next.task.always || next.task.halted || is_join(other),
+                 "what comes after it would wait for ever");
+    // A clean-up behind a tree must not overlap with a timed-out attempt in it.
+    if (is_join(other) || is_join(slot.task.id)) {
+      displace(next);
+      note_stop(next, slot.stopped_at);
+    }
     discount_dependency(next, slot);
     next.waits_for.erase(slot.task.id);
     place(next);
     spread_stuck(next);
   }
+  // The depth of trees bounds this recursion.
+  for (const std::string& other : slot.waited_for_by)
+    if (const auto join = is_join(other) ? tasks_.find(other) : tasks_.end();
+        join != tasks_.end() && join->second.waits_for.empty())
+      finish(other, true);
 }
 
 void TaskQueue::promote(Instant now) {
   while (!throttled_.empty() && throttled_.begin()->first <= now) {
-    groups_.at(throttled_.begin()->second).opens_at = Instant{0};
+    Group& group = groups_.at(throttled_.begin()->second);
+    group.opens_at = Instant{0};
+    ready_.set_open(throttled_.begin()->second, !group.closed());
     opened_groups_.insert(throttled_.begin()->second);
     throttled_.erase(throttled_.begin());
   }
@@ -301,29 +363,27 @@ void TaskQueue::reschedule(const std::function<Instant(const std::string&, Insta
 }
 
 std::optional<std::string> TaskQueue::next(std::string_view pattern,
-                                           const std::set<std::string>& can, Instant now) {
+                                           const std::set<std::string>& can, Instant now,
+                                           bool only_spawned) {
   promote(now);
-  if (!is_task_key(pattern) || !is_plain_key(pattern)) return best_of(pattern, can);
+  const std::string_view ids = pattern.substr(std::min(pattern.size(), kTaskKeys.size()));
+  if (!is_task_key(pattern) || !is_plain_key(pattern)) {
+    const Place* const best = ready_.best(ids, can, only_spawned);
+    return best != nullptr ? std::optional(best->id) : std::nullopt;
+  }
   // Claiming a task by its id must not cost a pass over the queue.
-  const auto found = tasks_.find(pattern.substr(kTaskKeys.size()));
+  const auto found = tasks_.find(ids);
   if (found == tasks_.end()) return std::nullopt;
-  const auto same = ready_.find(kind_of(found->second));
-  const bool ready =
-      same != ready_.end() && same->second.places().contains(place_of(found->second));
-  if (!ready || !same->first.suits(can)) return std::nullopt;
-  return is_open(same->first.group) ? std::optional(found->first) : std::nullopt;
+  const Kind kind = kind_of(found->second);
+  const bool ready = ready_.contains(kind, found->second.task.share, place_of(found->second)) &&
+                     kind.suits(can) && is_open(kind.group) && (kind.spawned || !only_spawned);
+  return ready ? std::optional(found->first) : std::nullopt;
 }
 
-std::optional<std::string> TaskQueue::best_of(std::string_view pattern,
-                                              const std::set<std::string>& can) {
-  const std::string_view ids = pattern.substr(std::min(pattern.size(), kTaskKeys.size()));
-  const Place* best = nullptr;
-  for (auto& [kind, tasks] : ready_) {
-    if (!kind.suits(can) || !is_open(kind.group)) continue;
-    const Place* first = tasks.first_match(ids);
-    if (first != nullptr && (best == nullptr || *first < *best)) best = first;
-  }
-  return best != nullptr ? std::optional(best->id) : std::nullopt;
+const QueuedTask* TaskQueue::halted(const WaitingClaim& worker) {
+  const Place* const first =
+      halted_.best(std::string_view(worker.wanted.pattern).substr(kTaskKeys.size()), worker.can);
+  return first != nullptr ? &tasks_.at(first->id).task : nullptr;
 }
 
 const QueuedTask* TaskQueue::held_back(const WaitingClaim& worker, Instant now) {
@@ -331,10 +391,11 @@ const QueuedTask* TaskQueue::held_back(const WaitingClaim& worker, Instant now) 
   const std::string ids = worker.wanted.pattern.substr(kTaskKeys.size());
   const Place* best = nullptr;
   Instant soonest = Instant::never();
-  for (auto& [kind, tasks] : ready_) {
+  for (auto& [kind, tasks] : ready_.queues()) {
     if (kind.group.empty() || !kind.suits(worker.can)) continue;
     const Instant at = groups_.at(kind.group).opens_at;
-    const Place* const first = at > now && at <= soonest ? tasks.first_match(ids) : nullptr;
+    const Place* const first =
+        at > now && at <= soonest ? ReadyIndex::first_match(tasks, ids) : nullptr;
     if (first == nullptr) continue;
     best = first;
     soonest = at;
@@ -343,14 +404,19 @@ const QueuedTask* TaskQueue::held_back(const WaitingClaim& worker, Instant now) 
 }
 
 // The cost is bounded by the number of tasks or of distinct demands, whichever is smaller.
-TaskQueue::Ticket TaskQueue::worker_for(const Kind& kind, ReadyTasks& tasks) {
-  for (const Place& task : tasks.places() | std::views::take(line_.demands()))
-    if (const Ticket worker = line_.first_for(task.id, kind.needs); worker != kNoWorker)
-      return worker;
-  if (tasks.places().size() <= line_.demands()) return kNoWorker;
-  return line_.first_with([&](const WaitingWorkers::Demand& demand) {
-    return kind.suits(demand.can) && tasks.first_match(demand.ids) != nullptr;
-  });
+TaskQueue::Ticket TaskQueue::worker_for(ReadyIndex::Queue& tasks) {
+  std::size_t tested = 0;
+  for (const auto& [rank, lane] : tasks.by_rank)
+    for (const Place& task : lane->tasks.places()) {
+      if (++tested > line_.demands())
+        return line_.first_with([&](const WaitingWorkers::Demand& demand) {
+          return tasks.kind->suits(demand.can) &&
+                 ReadyIndex::first_match(tasks, demand.ids) != nullptr;
+        });
+      if (const Ticket worker = line_.first_for(task.id, tasks.kind->needs); worker != kNoWorker)
+        return worker;
+    }
+  return kNoWorker;
 }
 
 TaskQueue::Ticket TaskQueue::worker_for_fresh_task() {
@@ -368,9 +434,9 @@ TaskQueue::Ticket TaskQueue::worker_for_opened_group() {
     const std::string& group = *opened_groups_.begin();
     if (!is_open(group)) continue;
     Ticket worker = kNoWorker;
-    for (auto kind = ready_.lower_bound(Kind{group});
-         kind != ready_.end() && kind->first.group == group; ++kind)
-      worker = std::min(worker, worker_for(kind->first, kind->second));
+    for (auto kind = ready_.queues().lower_bound(Kind{group});
+         kind != ready_.queues().end() && kind->first.group == group; ++kind)
+      worker = std::min(worker, worker_for(kind->second));
     if (worker != kNoWorker) return worker;
   }
   return kNoWorker;
@@ -399,6 +465,19 @@ std::optional<std::pair<WaitingClaim, std::string>> TaskQueue::next_in_line(Inst
   return std::nullopt;
 }
 
+std::optional<std::pair<WaitingClaim, std::string>> TaskQueue::next_spawned_in_line(Instant now) {
+  const auto has_task = [this](const WaitingWorkers::Demand& demand) {
+    return ready_.best(demand.ids, demand.can, /*only_spawned=*/true) != nullptr;
+  };
+  Ticket worker = line_.first_with(has_task);
+  while (worker != kNoWorker && line_.skip_if_silent(worker, now))
+    worker = line_.first_with(has_task);
+  if (worker == kNoWorker) return std::nullopt;
+  WaitingClaim waiting = line_.remove(worker);
+  std::string id = next(waiting.wanted.pattern, waiting.can, now, /*only_spawned=*/true).value();
+  return std::pair(std::move(waiting), std::move(id));
+}
+
 Instant TaskQueue::next_wake() const {
   Instant wake = line_.next_wake();
   for (const auto* timers : {&later_, &throttled_})
@@ -407,20 +486,20 @@ Instant TaskQueue::next_wake() const {
 }
 
 void TaskQueue::check_invariants() const {
-  std::size_t placed = later_.size();
-  for (const auto& [needs, tasks] : ready_) {
-    WAGGLE_CHECK(!tasks.places().empty());
-    placed += tasks.places().size();
-  }
+  const std::size_t placed = later_.size() + ready_.size() + halted_.size();
+  const auto is_ready = [this](const Slot& slot) {
+    return slot.task.halted ? halted_.contains(kind_of(slot), {}, place_of(slot))
+                            : ready_.contains(kind_of(slot), slot.task.share, place_of(slot));
+  };
   std::size_t open = 0;
   for (const auto& [id, slot] : tasks_) {
     WAGGLE_CHECK(slot.task.id == id);
     if (!slot.held && !slot.waits()) {
       ++open;
-      const auto same = ready_.find(kind_of(slot));
-      WAGGLE_CHECK(later_.contains({slot.not_before, id}) !=
-                   (same != ready_.end() && same->second.places().contains(place_of(slot))));
+      WAGGLE_CHECK(later_.contains({slot.not_before, id}) != is_ready(slot));
     }
+    WAGGLE_CHECK(slot.task.parent.empty() ||
+                 tasks_.at(join_of(slot.task.parent)).waits_for.contains(id));
     for (const std::string& other : slot.waits_for)
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waited_for_by.contains(id));
     const auto is_stuck = [&](const std::string& other) { return tasks_.at(other).stuck(); };
@@ -438,8 +517,7 @@ void TaskQueue::check_invariants() const {
   WAGGLE_CHECK(held.size() == groups_.size());
   for (const auto& [name, group] : groups_) WAGGLE_CHECK(held.at(name) == group.held);
   for (const auto& [at, name] : throttled_) WAGGLE_CHECK(groups_.at(name).opens_at == at);
-  for (const Place& task : fresh_)
-    WAGGLE_CHECK(ready_.at(kind_of(tasks_.at(task.id))).places().contains(task));
+  for (const Place& task : fresh_) WAGGLE_CHECK(is_ready(tasks_.at(task.id)));
 }
 
 }  // namespace waggle

@@ -7,8 +7,12 @@
 //   waits (for others to be done, for a time) --> ready --> held --> finished
 //                                                   ^--------/ given back, perhaps after a time
 //
-// Among the ready ones that a worker can do, the one of the highest priority is next, of several
-// the one that was added first. Who waits for a task is served in the order of asking.
+// ReadyIndex says which of the ready ones is next. Who waits for a task is served in the order of
+// asking.
+//
+// A task with unfinished descendants, or whose tree is awaited, also has a join: a slot that waits
+// for the task, its children and their joins, and that is never ready. It finishes with the last of
+// them, so waiting for a tree is an ordinary dependency on its join.
 //
 // Pure bookkeeping: what is decided is made durable and told by TaskService.
 
@@ -30,7 +34,7 @@
 #include "features/claims/claim_line.h"
 #include "features/tasks/group_settings.h"
 #include "features/tasks/rate.h"
-#include "features/tasks/ready_tasks.h"
+#include "features/tasks/ready_index.h"
 #include "features/tasks/waiting_workers.h"
 #include "protocol/work_keys.h"
 
@@ -46,7 +50,23 @@ struct QueuedTask {
   std::uint32_t concurrency = 0;
   bool always = false;  // it does not wait for settled tasks
   Rate rate{};
+  std::string parent{};  // its join must be in the queue
+  std::string share{};   // see ReadyIndex
+  bool halted = false;   // its tree is cancelled or has used its budget, so it does not start
 };
+
+// No task can have the id of a join.
+inline constexpr std::string_view kJoinSuffix = "/*";
+[[nodiscard]] inline std::string join_of(std::string id) {
+  return id.append(kJoinSuffix);
+}
+[[nodiscard]] inline bool is_join(std::string_view id) {
+  return id.ends_with(kJoinSuffix);
+}
+// The id of a join's task. Any other id stays as it is.
+[[nodiscard]] inline std::string_view task_of_slot(std::string_view id) {
+  return is_join(id) ? id.substr(0, id.size() - kJoinSuffix.size()) : id;
+}
 
 class TaskQueue {
  public:
@@ -72,6 +92,7 @@ class TaskQueue {
       if (held) return aside ? "dead" : "held";
       return waits() ? "waits" : not_before > now ? "later" : "ready";
     }
+    [[nodiscard]] bool runs() const { return held && !aside; }
     // A dependency keeps it from starting.
     [[nodiscard]] bool waits() const {
       return waits_for.size() > (task.always ? settled_blockers : 0);
@@ -113,8 +134,19 @@ class TaskQueue {
   void set_settings(const std::string& group, const GroupSettings& settings);
 
   // Not ready before `not_before`, nor before all that it comes after is done.
-  // REQUIRES: it is not in the queue.
-  void add(QueuedTask task, Instant not_before);
+  // Returns the joins and tasks that this makes stuck. REQUIRES: it is not in the queue.
+  std::vector<std::string> add(QueuedTask task, Instant not_before);
+  // REQUIRES: the task has no join, and its parent has one. The task or a descendant is in the
+  // queue, or is about to be added.
+  void add_join(const std::string& id, const std::string& parent, Revision added);
+  // The tasks whose joins have finished since the last call.
+  [[nodiscard]] std::vector<std::string> take_ended_trees() {
+    return std::exchange(ended_trees_, {});
+  }
+  // One of `after` that waits for this slot, directly or not, or null.
+  [[nodiscard]] const std::string* waiter_among(const std::set<std::string>& after,
+                                                const std::string& id) const;
+  void set_halted(const std::string& id, bool halted);
   [[nodiscard]] bool contains(std::string_view id) const { return tasks_.contains(id); }
   [[nodiscard]] std::size_t size() const { return tasks_.size(); }
 
@@ -132,14 +164,19 @@ class TaskQueue {
   // REQUIRES: hold() or set_aside() was called.
   void give_back(std::string_view id, Instant not_before);
   // It is done: what comes after it may be ready now. Or, `done` false: it leaves the queue undone.
-  // REQUIRES: it is in the queue; if it is not done, only "always" tasks come after it.
+  // REQUIRES: it is in the queue; if it is not done, only joins, halted tasks and "always" tasks
+  // come after it.
   void finish(std::string_view id, bool done);
 
   // The next one of which the key matches, for who can do it. Nothing: none is ready.
   [[nodiscard]] std::optional<std::string> next(std::string_view pattern,
-                                                const std::set<std::string>& can, Instant now);
+                                                const std::set<std::string>& can, Instant now,
+                                                bool only_spawned = false);
   // Of the tasks that a pause or a rate keeps from the worker, one that can start first, or null.
   [[nodiscard]] const QueuedTask* held_back(const WaitingClaim& worker, Instant now);
+
+  // A task that the worker could take if it were not halted, or null.
+  [[nodiscard]] const QueuedTask* halted(const WaitingClaim& worker);
 
   // Those whose time has come are ready. Until then next_wake() is in the past.
   void promote(Instant now);
@@ -151,6 +188,9 @@ class TaskQueue {
   // Removes a worker from the line, and returns it with its next task. No earlier worker could
   // take that task.
   [[nodiscard]] std::optional<std::pair<WaitingClaim, std::string>> next_in_line(Instant now);
+  // The same among spawned tasks, at a cost of one search for each distinct demand.
+  [[nodiscard]] std::optional<std::pair<WaitingClaim, std::string>> next_spawned_in_line(
+      Instant now);
   // Of a task that is not before a time, or of the patience of somebody in line; never: neither.
   [[nodiscard]] Instant next_wake() const;
 
@@ -159,39 +199,32 @@ class TaskQueue {
 
  private:
   using Place = ReadyTasks::Place;
-  struct Kind {
-    std::string group;
-    std::set<std::string> needs{};
-    friend auto operator<=>(const Kind&, const Kind&) = default;
-    [[nodiscard]] bool suits(const std::set<std::string>& can) const {
-      return std::ranges::includes(can, needs);
-    }
-  };
+  using Kind = ReadyIndex::Kind;
   using Ticket = WaitingWorkers::Ticket;
-  using Ready = std::map<Kind, ReadyTasks>;
 
   [[nodiscard]] static Place place_of(const Slot& slot);
   void place(const Slot& slot);
   void displace(const Slot& slot);
   // Passes on whether a task is stuck or settled. Returns the others whose stuck() has changed.
   std::vector<std::string> spread_stuck(Slot& from);
-  [[nodiscard]] static Kind kind_of(const Slot& slot) { return {slot.task.group, slot.task.needs}; }
+  [[nodiscard]] static Kind kind_of(const Slot& slot) {
+    return {slot.task.group, slot.task.needs, !slot.task.parent.empty()};
+  }
   void join_group(const Slot& slot);
   void leave_group(const Slot& slot);
   void apply_rates(const std::string& name, Group& group);
   [[nodiscard]] bool is_open(const std::string& group) const;
-  [[nodiscard]] std::optional<std::string> best_of(std::string_view pattern,
-                                                   const std::set<std::string>& can);
   // These find a waiting worker that can start one of the tasks.
-  [[nodiscard]] Ticket worker_for(const Kind& kind, ReadyTasks& tasks);
+  [[nodiscard]] Ticket worker_for(ReadyIndex::Queue& tasks);
   [[nodiscard]] Ticket worker_for_fresh_task();
   [[nodiscard]] Ticket worker_for_opened_group();
 
   Slots tasks_;
-  // Every task that is not held and waits for none: by what it needs, since a worker is asked once
-  // for each set of capabilities and not for each task.
-  Ready ready_;
-  std::set<std::pair<Instant, std::string>> later_;  // of them, those whose time has not come
+  // Every task that is not held and waits for none is in one of these three.
+  ReadyIndex ready_;
+  ReadyIndex halted_;                                // without shares
+  std::set<std::pair<Instant, std::string>> later_;  // those whose time has not come
+  std::vector<std::string> ended_trees_;
   std::map<std::string, Group> groups_;
   std::map<std::string, GroupSettings> settings_;  // none is empty
   StartWindows starts_;

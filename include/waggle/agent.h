@@ -506,6 +506,7 @@ class SwarmAgent {
   friend class Presence;
   friend class Realtime;
   friend class TaskBoard;
+  friend class TaskScope;
   struct Parts;
   Expected<StateItem> get_for_field(std::string_view key, std::vector<std::string> field,
                                     std::uint64_t at_least = 0,

@@ -13,6 +13,7 @@
 #include <expected>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -25,6 +26,7 @@
 namespace waggle {
 
 class SwarmAgent;
+class WriteGroup;
 
 struct TaskDraft {
   std::string title;
@@ -44,6 +46,11 @@ struct TaskDraft {
   std::string rate = {};         // most starts in its group, such as "60/m"
   // No attempt starts later than this after add(), and the task is then dead. 0: never.
   std::chrono::milliseconds expires{0};
+  std::vector<std::string> after_tree = {};  // like `after`, with all their descendants
+  // A decimal such as "2.50". Once its tree has spent that much, none of it starts. Empty: no
+  // limit.
+  std::string budget = {};
+  std::string fair = {};  // the customer, whose tasks take turns with those of others
 };
 
 struct TaskChange {
@@ -93,6 +100,25 @@ struct HeldTask {
   std::chrono::milliseconds deadline{0};
   unsigned attempt = 1;                                // the number of this one
   std::map<std::string, DependencyEnd> outcomes = {};  // by id, if the task has `always`
+  std::string parent = {};                             // the task that spawned it
+  std::map<std::string, std::string> steps_json = {};  // the results that earlier attempts stored
+};
+
+// While it lives, all that this thread writes to the agent's swarm is refused once that attempt has
+// lost its task or has been replaced. run_next() opens one for its work; open another in each
+// thread that the work starts. Scopes end in the reverse order of their creation.
+class TaskScope {
+ public:
+  TaskScope(SwarmAgent& agent, const HeldTask& task);
+  // Lifts the fence instead.
+  TaskScope();
+  ~TaskScope();
+  TaskScope(const TaskScope&) = delete;
+  TaskScope& operator=(const TaskScope&) = delete;
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
 };
 
 struct TaskEnd {
@@ -108,6 +134,13 @@ struct WorkFailure {
   // A rate limit has refused the work: the task uses no attempt, and its whole group waits.
   bool throttled = false;
   std::optional<std::chrono::milliseconds> retry_after = {};  // replaces the backoff
+  bool may_have_happened = false;  // from step(): it had begun before, and must not be repeated
+};
+// Returns the step's result as JSON; empty stands for null.
+using StepWork = std::function<std::expected<std::string, WorkFailure>()>;
+enum class StepRuns : std::uint8_t {
+  kUntilStored,
+  kOnce,  // not again after a crash or a failure either, unless it was throttled
 };
 // Reads the value of a Retry-After header: seconds or an HTTP date. Failures: kRejected.
 [[nodiscard]] Expected<std::chrono::milliseconds> parse_retry_after(std::string_view header);
@@ -149,6 +182,21 @@ struct TaskView {
   std::string holder;           // who works on it; empty: nobody
   std::uint64_t version = 0;    // of its record
   std::string blocked_by = {};  // from wait(): the dead task that this open one waits for
+  std::string parent = {};
+  std::string spent = {};  // from wait_trees(): a decimal, with its descendants
+};
+
+// A task in a tree. Amounts are decimals.
+struct TreeTask {
+  std::string id;
+  std::string title;
+  std::string parent;
+  unsigned depth = 0;       // below the task that was named
+  std::string stage;        // as `waggle task ls` shows it
+  std::string cost;         // its own
+  std::string spent;        // with its descendants
+  std::string budget;       // empty: none
+  std::string result_json;  // empty: none, or not asked for
 };
 
 // The filters of `waggle task ls`. An empty field matches every task.
@@ -200,6 +248,30 @@ class TaskBoard {
   // Waits until each task has ended or is blocked by a dead one. Failures: kNotFound, kTimeout.
   [[nodiscard]] Expected<std::vector<TaskView>> wait(const std::vector<std::string>& ids,
                                                      std::chrono::milliseconds timeout);
+  // The same, once all their descendants have ended too. A tree with a dead task is kOpen and has
+  // `blocked_by`, and a cancelled one is kCancelled.
+  [[nodiscard]] Expected<std::vector<TaskView>> wait_trees(const std::vector<std::string>& ids,
+                                                           std::chrono::milliseconds timeout);
+
+  // These three are for the work on a held task. Under run_next() they outlast an outage.
+  //
+  // Adds a child and returns its id. An attempt that uses a name again gets the same child. That
+  // inherits the customer, and the priority unless it has one; its `id` and `fair` must be empty.
+  // Failures: kDenied if the task is cancelled or lost, and those of add().
+  [[nodiscard]] Expected<std::string> spawn(const HeldTask& parent, std::string_view name,
+                                            const TaskDraft& child);
+  // Adds a decimal such as "0.03" to what the task has spent, also if the attempt is over.
+  Expected<void> charge(const HeldTask& task, std::string_view amount);
+  // Returns the result that an earlier attempt has stored, or runs `work` and stores that.
+  [[nodiscard]] std::expected<std::string, WorkFailure> step(
+      const HeldTask& task, const std::string& name, const StepWork& work,
+      StepRuns runs = StepRuns::kUntilStored);
+  // Replaces the budget of a task and its descendants. Failures: kDenied for another agent's.
+  Expected<void> set_budget(std::string_view id, std::string_view amount);
+  // Asks the coordinator for a task and its descendants. Each comes before its children.
+  [[nodiscard]] Expected<std::vector<TreeTask>> tree(std::string_view id,
+                                                     bool with_results = false) const;
+
   // How far the work came, for whoever is given it next if this worker is lost.
   Expected<void> checkpoint(std::string_view id, std::string_view text);
   // To somebody else, which is no failure.
@@ -215,7 +287,8 @@ class TaskBoard {
   Expected<void> resume(std::string_view group);
   // These limits replace those that the group's tasks state.
   Expected<void> limit(std::string_view group, const GroupLimits& limits);
-  // Failures: kDenied for another agent's, kConflict while others come after it.
+  // Also cancels its descendants, and the tasks that wait for its tree. Failures: kDenied for
+  // another agent's, kConflict while other tasks come after it.
   Expected<void> cancel(std::string_view id);
   // Also cancels all tasks that depend on it, directly or not, or else none.
   Expected<void> cancel_with_dependents(std::string_view id);
@@ -233,6 +306,11 @@ class TaskBoard {
 
   [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool to_run,
                                         const std::stop_token& stop = {});
+  [[nodiscard]] Expected<std::vector<TaskView>> await(const std::vector<std::string>& ids,
+                                                      std::chrono::milliseconds timeout,
+                                                      bool trees);
+  // Commits a write that is part of the attempt.
+  Expected<void> commit_for(const HeldTask& task, const WriteGroup& write);
   [[nodiscard]] Expected<void> fetch_results(HeldTask& task);
   Expected<void> report(std::string_view id, const std::string& json, TaskOutcome outcome);
   Expected<void> put(std::string_view id, const std::string& json);

@@ -202,6 +202,7 @@ struct WriteResult {
   // The value of a refused put that could be neither committed nor parked.
   std::optional<StateItem> returned = {};
   std::uint64_t recipients = 0;  // of a broadcast or a repeated message
+  std::string attempt_end = {};  // of a task's refused report: how the attempt has ended instead
   [[nodiscard]] bool ok() const {
     return code == StatusCode::kCommitted || code == StatusCode::kDuplicate;
   }

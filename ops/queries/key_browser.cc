@@ -92,8 +92,8 @@ Result<NewestFirst> last_operations(ClientExecutor& executor, const Key& key, Re
   return found;
 }
 
-}  // namespace
-
+// The operation that wrote `version`, and those of the versions before it, back to the key's
+// creation. Starts at the current version if `version` is 0.
 Result<NewestFirst> follow_parents(ClientExecutor& executor, const Key& key, Revision version,
                                    std::size_t limit) {
   if (!version) {
@@ -111,6 +111,8 @@ Result<NewestFirst> follow_parents(ClientExecutor& executor, const Key& key, Rev
   }
   return chain;
 }
+
+}  // namespace
 
 Result<Reply> call_key_page(ClientExecutor& executor, const Request& request) {
   KeyPage page(request.arguments);

@@ -16,11 +16,6 @@ namespace waggle::cli {
 
 using NewestFirst = std::deque<LogOperation>;
 
-// The operation that wrote `version`, and those of the versions before it, back to the key's
-// creation. Starts at the current version if `version` is 0.
-[[nodiscard]] Result<NewestFirst> follow_parents(ClientExecutor& executor, const Key& key,
-                                                 Revision version, std::size_t limit);
-
 // Lists a key's versions, newest first, by following each one's parent through the log.
 [[nodiscard]] Result<Reply> call_key_history(ClientExecutor& executor, const Request& request);
 

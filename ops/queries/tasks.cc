@@ -115,7 +115,8 @@ Result<Json> show_task(ClientExecutor& executor, const std::string& id) {
   const Result<FoundTask> found = find_task(executor.client(), id, executor.options());
   if (!found) return std::unexpected(found.error());
   if (found->task.state == TaskState::kOpen && !found->holder &&
-      (!found->task.after.empty() || !found->task.group.empty())) {
+      (!found->task.after.empty() || !found->task.group.empty() || !found->task.parent.empty() ||
+       found->task.budget)) {
     const Result<Json> links = inspect_swarm(executor, {.view = "task_links", .match = id});
     if (!links) return std::unexpected(links.error());
     if (const Json* reason = links->find("held_back"))
@@ -126,6 +127,30 @@ Result<Json> show_task(ClientExecutor& executor, const std::string& id) {
       return task_json(*found, stage);
   }
   return task_json(*found, stage_of(*found));
+}
+
+Result<Json::Array> list_task_tree(ClientExecutor& executor, const Arguments& arguments) {
+  Result<ViewPage> page =
+      read_view(executor, {.view = "task_tree", .match = arguments.text("task_id")},
+                arguments.has("limit") ? arguments.natural("limit") : SIZE_MAX);
+  if (!page) return std::unexpected(page.error());
+  std::map<std::string, Json*> missing;
+  for (Json& task : page->items)
+    if (arguments.flag("results") && task.find("has_result") != nullptr)
+      missing.emplace(*task.find("id")->text(), &task);
+  // Results that a wait has fetched count as read.
+  for (const auto part : missing | std::views::keys | std::views::chunk(limits::kTasksPerWait)) {
+    const Result<QueryResult> ended = executor.client().await(
+        {.subject = AwaitSubject::kTasks, .tasks = std::ranges::to<std::vector>(part)},
+        executor.options().timeout_millis);
+    if (!ended) return std::unexpected(ended.error());
+    for (const Change& change : ended->changes) {
+      const std::string document = register_of(change.record.get()).value_or(Register{}).bytes;
+      missing.at(std::string(task_id_of(change.key.value())))
+          ->set("result", parse_json(member_text(document, "result")).value_or(Json()));
+    }
+  }
+  return std::move(page->items);
 }
 
 std::string task_filter_text(const Arguments& arguments) {

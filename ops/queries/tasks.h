@@ -28,4 +28,8 @@ struct FoundTask {
 // The tasks that the arguments of "task_list" select, each as show_task() gives it.
 [[nodiscard]] Result<Json::Array> list_tasks(ClientExecutor& executor, const Arguments& arguments);
 
+// For the arguments of "task_tree".
+[[nodiscard]] Result<Json::Array> list_task_tree(ClientExecutor& executor,
+                                                 const Arguments& arguments);
+
 }  // namespace waggle::cli

@@ -40,6 +40,7 @@ constexpr std::array kHoldings{
                 "schedule_add schedule_remove schedule_pause schedule_resume schedule_run "
                 "task_limit task_workers task_counts task_cancel_all "
                 "task_change task_pause task_resume task_groups "
+                "task_spawn task_charge task_budget task_set_step task_tree "
                 "task_wait task_list task_show task_retry task_retry_all task_cancel message_send "
                 "message_receive message_ack inbox agent_describe agent_forget propose vote "
                 "proposal_list proposal_show cancel presence_near presence_trail realtime_set "

@@ -40,12 +40,19 @@ Result<Reply> call_view(ClientExecutor& executor, const Request& request) {
                      .state = arguments.text("node"),
                      .after = arguments.text("after"),
                      .limit = static_cast<std::uint32_t>(arguments.natural("limit"))};
-  for (const char* name : {"round", "agent", "task_id", "tree", "group"})
+  for (const char* name : {"round", "agent", "task_id", "tree"})
     if (arguments.has(name)) query.match = arguments.text(name);
   if (arguments.flag("history")) query.state = "history";
   auto document = inspect_swarm(executor, query);
   if (!document) return std::unexpected(document.error());
   return Reply{*std::move(document)};
+}
+
+Result<Reply> call_task_counts(ClientExecutor& executor, const Request& request) {
+  auto counts = inspect_swarm(
+      executor, {.view = "task_counts", .state = task_filter_text(request.arguments)});
+  if (!counts) return std::unexpected(counts.error());
+  return Reply{*std::move(counts)};
 }
 
 Result<Reply> call_paged_view(ClientExecutor& executor, const Request& request) {
@@ -181,9 +188,10 @@ std::vector<Operation> inspection_rows() {
       task_page_row(),
       {.name = "task_counts",
        .summary = "Count the open and dead tasks by stage",
-       .parameters = {{"group", kString, "", "Only tasks of this group"}},
+       .parameters = {{"group", kString, "", "Only tasks of this group"},
+                      {"search", kString, "", "Only tasks whose id or title contains this text"}},
        .build = check_inspection,
-       .call = call_view,
+       .call = call_task_counts,
        .touches = touches::tasks},
       {.name = "task_links",
        .summary = "Show a task's stage, the tasks that it waits for and those that wait for it",

@@ -24,6 +24,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> schedule_rows();
 [[nodiscard]] std::vector<Operation> claim_rows();
 [[nodiscard]] std::vector<Operation> task_rows();
+[[nodiscard]] std::vector<Operation> task_tree_rows();
 [[nodiscard]] std::vector<Operation> message_rows();
 [[nodiscard]] std::vector<Operation> guard_rows();
 [[nodiscard]] std::vector<Operation> proposal_rows();

@@ -1,6 +1,6 @@
 // Operations on the task queue.
 
-#include "ops/queries/tasks.h"
+#include "ops/table/tasks.h"
 
 #include <algorithm>
 #include <map>
@@ -15,6 +15,7 @@
 #include "ops/op_fields.h"
 #include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
+#include "ops/queries/tasks.h"
 #include "ops/record_json.h"
 #include "ops/table/documents.h"
 #include "ops/table/rows.h"
@@ -25,15 +26,6 @@
 
 namespace waggle::cli {
 namespace {
-
-Status check_task_argument(Request& request) {
-  return check_task_id(request.arguments.text("task_id"));
-}
-
-Status set_task_write(Request& request, Op op) {
-  set_document_write(request, task_key(request.arguments.text("task_id")), std::move(op));
-  return check_task_argument(request);
-}
 
 // A delay counts from the commit, by the coordinator's clock.
 Status add_start_time(Json& task, const std::string& given) {
@@ -46,24 +38,6 @@ Status add_start_time(Json& task, const std::string& given) {
                       given);
   }
   return {};
-}
-
-Status build_task_add(Request& request) {
-  Arguments& arguments = request.arguments;
-  Result<Json> task = draft_document(
-      arguments, "task",
-      {"needs", "priority", "after", "retries", "group", "concurrency", "rate", "traceparent"});
-  if (!task) return std::unexpected(task.error());
-  if (arguments.flag("always")) task->set("always", true);
-  if (arguments.has("backoff")) task->set("backoff_ms", arguments.millis("backoff"));
-  if (arguments.has("deadline")) task->set("deadline_ms", arguments.millis("deadline"));
-  if (arguments.has("not_before"))
-    if (Status valid = add_start_time(*task, arguments.text("not_before")); !valid) return valid;
-  const std::string text = task->canonical();
-  if (const auto valid = read_task(arguments.text("task_id"), text); !valid)
-    return std::unexpected(valid.error());
-  if (Status valid = set_task_write(request, PutOp{ContentType::kJson, text}); !valid) return valid;
-  return read_expiry(arguments, get_as<WriteCommand>(*request.command).entries[0].expires_millis);
 }
 
 Status build_task_claim(Request& request) {
@@ -79,7 +53,10 @@ Status set_worker_report(Request& request, const Result<std::string>& report) {
   if (!report) return std::unexpected(report.error());
   if (request.agent.empty() && !request.arguments.has("token"))
     return wrong(R"("token" is required: give the fencing token of the task's claim)");
-  return set_task_write(request, PutOp{ContentType::kJson, *report});
+  Status valid = set_task_write(request, PutOp{ContentType::kJson, *report});
+  if (request.arguments.flag("final"))
+    get_as<WriteCommand>(*request.command).entries.front().metadata[kFinalMetadata] = "true";
+  return valid;
 }
 
 Status build_task_done(Request& request) {
@@ -106,6 +83,7 @@ Status build_task_wait(Request& request) {
   Result<AwaitQuery> query =
       task_wait_query(request.arguments.texts("task_id"), request.arguments.millis("wait"));
   if (!query) return std::unexpected(query.error());
+  query->trees = request.arguments.flag("tree");
   request.command = AwaitCommand{{}, *std::move(query)};
   return {};
 }
@@ -182,13 +160,6 @@ Status build_task_cancel(Request& request) {
   if (request.arguments.flag("dependents"))
     get_as<WriteCommand>(*request.command).entries.front().metadata[kDependentsMetadata] = "true";
   return valid;
-}
-
-Result<Reply> write_existing_task(ClientExecutor& executor, const Request& request) {
-  const auto task = find_document(executor.client(), "task", kTaskKeys,
-                                  request.arguments.text("task_id"), executor.options());
-  if (!task) return std::unexpected(task.error());
-  return executor.run_command(request);
 }
 
 Status build_task_list(Request& request) {
@@ -306,7 +277,7 @@ std::vector<Parameter> cancel_filters() {
   return with_task_filters(
       {{"all", ParameterType::kFlag, "--all", "Cancel all open and dead tasks"},
        {"stage", ParameterType::kNames, "--stage STAGE,...",
-        "Only these: waits, ready, held, later, dead; open; paused, throttled"}});
+        "Only these: waits, ready, held, later, dead; open; paused, throttled, over_budget"}});
 }
 
 // On the command line, --all or a filter selects the row for all matching tasks.
@@ -319,12 +290,81 @@ std::vector<Parameter> or_filters(std::vector<Parameter> own,
 
 }  // namespace
 
+Status check_task_argument(Request& request) {
+  return check_task_id(request.arguments.text("task_id"));
+}
+
+Status set_task_write(Request& request, Op op) {
+  set_document_write(request, task_key(request.arguments.text("task_id")), std::move(op));
+  return check_task_argument(request);
+}
+
+Status build_task_add(Request& request) {
+  Arguments& arguments = request.arguments;
+  Result<Json> task =
+      draft_document(arguments, "task",
+                     {"needs", "priority", "after", "retries", "group", "concurrency", "rate",
+                      "traceparent", "after_tree", "budget", "fair", "parent"});
+  if (!task) return std::unexpected(task.error());
+  if (arguments.flag("always")) task->set("always", true);
+  if (arguments.has("backoff")) task->set("backoff_ms", arguments.millis("backoff"));
+  if (arguments.has("deadline")) task->set("deadline_ms", arguments.millis("deadline"));
+  if (arguments.has("not_before"))
+    if (Status valid = add_start_time(*task, arguments.text("not_before")); !valid) return valid;
+  const std::string text = task->canonical();
+  if (const auto valid = read_task(arguments.text("task_id"), text); !valid)
+    return std::unexpected(valid.error());
+  if (Status valid = set_task_write(request, PutOp{ContentType::kJson, text}); !valid) return valid;
+  return read_expiry(arguments, get_as<WriteCommand>(*request.command).entries[0].expires_millis);
+}
+
+Result<Reply> write_existing_task(ClientExecutor& executor, const Request& request) {
+  const auto task = find_document(executor.client(), "task", kTaskKeys,
+                                  request.arguments.text("task_id"), executor.options());
+  if (!task) return std::unexpected(task.error());
+  return executor.run_command(request);
+}
+
+std::vector<Parameter> new_task_parameters() {
+  using enum ParameterType;
+  return {{"title", kString, "TITLE", "Short description"},
+          Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}
+              .free_text()
+              .may_be_empty(),
+          {"needs", kStrings, "--needs NAME,...", "Capabilities that a worker must have"},
+          {"priority", kInteger, "--priority N", "Higher runs first; -1000 to 1000 [0]"},
+          {"after", kStrings, "--after ID,...", "Tasks that must finish first"},
+          {"always", kFlag, "--always", "Also run if those tasks are dead, cancelled or blocked"},
+          {"retries", kNatural, "--retries N", "Maximum number of retries [3]"},
+          {"backoff", kDuration, "--backoff TIME",
+           "Delay before the first retry; doubles each time [1s]"},
+          {"deadline", kDuration, "--deadline TIME", "An attempt fails after this time"},
+          {"not_before", kString, "--not-before TIME", "Earliest start: a delay or a timestamp"},
+          {"group", kString, "--group NAME", "Group that shares a concurrency or rate limit"},
+          {"concurrency", kPositive, "--concurrency N", "Tasks of the group that run at once"},
+          {"traceparent", kString, "--traceparent TEXT", "W3C trace context for the worker"},
+          metadata_parameter(),
+          {"rate", kString, "--rate N/TIME", "Most starts in the group per time, such as 60/m"},
+          {"expires", kDuration, "--expires TIME", "Start no attempt later than this from now"},
+          {"after_tree", kStrings, "--after-tree ID,...",
+           "Tasks that must finish first with all their descendants"},
+          {"budget", kAmount, "--budget AMOUNT",
+           "Start none of its tree once that has spent this much"}};
+}
+
 std::vector<Operation> task_rows() {
   using enum ParameterType;
   const Parameter id = Parameter{"task_id", kString, "TASK", "Task id"}.required();
   const Parameter group = Parameter{"group", kString, "GROUP", "Name of the group"}.required();
   const Parameter dependents{"dependents", kFlag, "--dependents",
                              "Also cancel all tasks that cannot run without it"};
+  const Parameter final{"final", kFlag, "", "The work is over, so a refusal also ends the attempt"};
+  std::vector<Parameter> add = new_task_parameters();
+  add.insert(add.begin() + 1, {{"task", kDocument, "--file FILE",
+                                "The whole task as a JSON document, instead of separate options"},
+                               {"task_id", kString, "--id ID", "Task id; random by default"}});
+  add.emplace_back("fair", kString, "--fair NAME",
+                   "The customer, whose tasks take turns with those of others");
   std::vector<Parameter> cancel_all = cancel_filters();
   cancel_all.push_back(dependents);
   return {
@@ -332,29 +372,7 @@ std::vector<Operation> task_rows() {
        .command = "task add",
        .summary = "Add a task to the queue",
        .effect = Effect::kWrite,
-       .parameters =
-           {{"title", kString, "TITLE", "Short description"},
-            {"task", kDocument, "--file FILE",
-             "The whole task as a JSON document, instead of separate options"},
-            {"task_id", kString, "--id ID", "Task id; random by default"},
-            Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}
-                .free_text()
-                .may_be_empty(),
-            {"needs", kStrings, "--needs NAME,...", "Capabilities that a worker must have"},
-            {"priority", kInteger, "--priority N", "Higher runs first; -1000 to 1000 [0]"},
-            {"after", kStrings, "--after ID,...", "Tasks that must finish first"},
-            {"always", kFlag, "--always", "Also run if those tasks are dead, cancelled or blocked"},
-            {"retries", kNatural, "--retries N", "Maximum number of retries [3]"},
-            {"backoff", kDuration, "--backoff TIME",
-             "Delay before the first retry; doubles each time [1s]"},
-            {"deadline", kDuration, "--deadline TIME", "An attempt fails after this time"},
-            {"not_before", kString, "--not-before TIME", "Earliest start: a delay or a timestamp"},
-            {"group", kString, "--group NAME", "Group that shares a concurrency or rate limit"},
-            {"concurrency", kPositive, "--concurrency N", "Tasks of the group that run at once"},
-            {"traceparent", kString, "--traceparent TEXT", "W3C trace context for the worker"},
-            metadata_parameter(),
-            {"rate", kString, "--rate N/TIME", "Most starts in the group per time, such as 60/m"},
-            {"expires", kDuration, "--expires TIME", "Start no attempt later than this from now"}},
+       .parameters = add,
        .example = R"({"title":"count the words","needs":["python"]})",
        .cli_example = "'count the words' --needs python --after fetch",
        .cli_help = "Prints the task id. --file - reads standard input.",
@@ -393,7 +411,8 @@ std::vector<Operation> task_rows() {
                           .free_text()
                           .may_be_empty(),
                       {"writes", kWrites, "--write KEY=VALUE",
-                       "Values to write in the same commit"}},
+                       "Values to write in the same commit"},
+                      final},
        .example = R"({"task_id":"fetch","result":42})",
        .cli_example = "fetch --result 42 --token 7",
        .build = build_task_done,
@@ -416,7 +435,8 @@ std::vector<Operation> task_rows() {
                       "The work's output; its last 4 KiB are stored"}
                 .may_be_empty(),
             {"throttled", kFlag, "--throttled",
-             "Rate limited: use no attempt, and let the group wait"}},
+             "Rate limited: use no attempt, and let the group wait"},
+            final},
        .example = R"({"task_id":"fetch","why":"timeout"})",
        .cli_example = "fetch --why timeout --token 7",
        .build = build_task_fail,
@@ -426,7 +446,8 @@ std::vector<Operation> task_rows() {
        .summary = "Wait until tasks have ended, and get their results",
        .parameters = {Parameter{"task_id", kNames, "TASK", "One or more task ids"}.required(),
                       Parameter{"wait", kDuration, "--wait TIME", "How long to wait"}.defaults_to(
-                          "24h")},
+                          "24h"),
+                      {"tree", kFlag, "--tree", "Also wait for all their descendants"}},
        .example = R"({"task_id":["upload"],"wait":"10m"})",
        .cli_example = "upload --wait 10m",
        .cli_help =
@@ -443,7 +464,7 @@ std::vector<Operation> task_rows() {
            {{"all", kFlag, "--all", "Include done and cancelled tasks"},
             {"stage", kNames, "--stage STAGE,...",
              "Only these: waits, ready, held, later, dead, done, cancelled; open, active, ended; "
-             "paused, throttled"},
+             "paused, throttled, over_budget"},
             Parameter{"bodies", kFlag, "--no-bodies",
                       "Without bodies, the JSON has no `body`, `result` or `output`"}
                 .defaults_to(true)}),
@@ -543,7 +564,7 @@ std::vector<Operation> task_rows() {
        .size_limit = "limit"},
       {.name = "task_cancel",
        .command = "task cancel",
-       .summary = "Cancel an open or dead task",
+       .summary = "Cancel a task and all its descendants",
        .effect = Effect::kWrite,
        .parameters = or_filters({id.required_on_cli(false), dependents}, cancel_filters()),
        .example = R"({"task_id":"fetch"})",

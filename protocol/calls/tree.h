@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "protocol/call.h"
+#include "protocol/task_attempt.h"
 
 namespace waggle {
 
@@ -19,6 +20,7 @@ struct TreeCommand {
   std::shared_ptr<const tree::Call> call;  // accepted by check_call()
   bool is_edit = false;
   FenceToken fence{};  // see WriteCommand
+  TaskAttempt attempt{};
 };
 struct TreeDelivery {
   static constexpr DeliveryKind kKind{26};

@@ -28,6 +28,7 @@ struct WriteCommand {
   FenceToken
       fence{};  // of the claim to write under; 0: of the own one that covers the keys, if any
   std::shared_ptr<WriteStart> start{};  // see agent/writing/write_start.h
+  TaskAttempt attempt{};
 };
 // A write that is made of what the view holds, so that nothing comes in between.
 struct UpdateCommand {
@@ -48,6 +49,7 @@ struct UpdateCommand {
   // For an agent that does not hold the key: its record, or null, as the coordinator had it then.
   RecordPtr fetched{};
   std::optional<Cursor> fetched_at{};
+  TaskAttempt attempt{};
 };
 // The write is in the outbox (durable with a data directory) and in the view. For refused work that
 // is sent again, `request` is 0, and the view shows it only once the replica has it.

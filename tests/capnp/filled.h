@@ -152,7 +152,7 @@ inline constexpr int kFields<ClaimResult> = 17;
 template <>
 inline constexpr int kFields<PrefetchedTask> = 3;
 template <>
-inline constexpr int kFields<AwaitQuery> = 8;
+inline constexpr int kFields<AwaitQuery> = 9;
 template <>
 inline constexpr int kFields<EpochEnd> = 3;
 template <>
@@ -198,9 +198,11 @@ inline constexpr int kFields<OwnThrough> = 2;
 template <>
 inline constexpr int kFields<Context> = 4;
 template <>
-inline constexpr int kFields<Mutation> = 8;
+inline constexpr int kFields<Mutation> = 9;
 template <>
-inline constexpr int kFields<Outcome> = 15;
+inline constexpr int kFields<TaskAttempt> = 2;
+template <>
+inline constexpr int kFields<Outcome> = 16;
 template <>
 inline constexpr int kFields<StoredSchedule> = 11;
 template <>
@@ -601,6 +603,7 @@ class Filler {
   static void fill_enum(Code& v) { choose(v, Code::kInternal, Code::kConflict); }
   static void fill_enum(ClaimVerb& v) { choose(v, ClaimVerb::kHandover, ClaimVerb::kRelease); }
   static void fill_enum(AwaitSubject& v) { v = AwaitSubject::kTasks; }
+  static void fill_enum(AttemptEnd& v) { v = AttemptEnd::kGivenBack; }
   static void fill_enum(MutationKind& v) { v = MutationKind::kComputed; }
   static void fill_enum(Level& v) { v = Level::kDurable; }
   static void fill_enum(Reason& v) { v = Reason::kBaseLost; }

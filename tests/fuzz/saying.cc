@@ -291,10 +291,10 @@ void Crowd::answer_round(Peer& peer) {
 
 void Crowd::ask(Peer& peer) {
   static const std::vector<std::string> kViews = {
-      "swarm_summary", "agent_page",   "presence_spaces", "round_list",    "round_show",
-      "conflict_page", "task_page",    "claim_page",      "proposal_page", "agent_show",
-      "task_links",    "tree_page",    "node_page",       "why",           "claim_waiters",
-      "mailbox_sizes", "probe_holders"};
+      "swarm_summary", "agent_page",    "presence_spaces", "round_list",    "round_show",
+      "conflict_page", "task_page",     "claim_page",      "proposal_page", "agent_show",
+      "task_links",    "tree_page",     "node_page",       "why",           "claim_waiters",
+      "mailbox_sizes", "probe_holders", "task_tree",       "task_counts"};
   static const std::vector<std::string> kGlobs = {"", "*", "v1*", "merge/?", "~*"};
   Query query;
   query.session = peer.welcome.session;

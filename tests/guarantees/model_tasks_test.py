@@ -1,20 +1,13 @@
 """Random calls on tasks get the model's answers, under the variations of the invariance test."""
 
-import os
 import random
 from collections.abc import Iterator
-from typing import Any
 
 import program
-from invariance.compare import VariedSwarm
-from invariance.variations import Variation
 from model.spec.tasks import Fields, Queue
-from model.steps import Actor, Setup, Step
-from replicas import Replica
+from model.task_scripts import NAMES, TaskScripts
 
-SEEDS = int(os.environ.get("WAGGLE_TASK_SEEDS", "1"))
 STEPS = 150
-NAMES = ("ada", "eve")
 WEIGHTS = {"task_add": 6, "task_claim": 10, "task_done": 3, "task_fail": 8, "claim_release": 1,
            "task_cancel": 2, "task_retry": 1, "task_retry_all": 1, "task_show": 1, "task_list": 2,
            "task_change": 2, "task_pause": 1, "task_resume": 1, "task_groups": 1, "task_limit": 1,
@@ -88,50 +81,13 @@ def in_model_terms(reply: Fields) -> Fields:
     return found | {"groups": groups, "outcomes": outcomes, "tasks": tasks}
 
 
-class TaskModelTest(program.Case):
-    def check(self, first_seed: int, front_ends: tuple[str, str], **varied: Any) -> None:
-        actors = tuple(Actor(name, front_end, proxied="cuts" in varied)
-                       for name, front_end in zip(NAMES, front_ends))
-        for seed in range(first_seed, first_seed + SEEDS):
-            case = program.Case()
-            case.setUp()
-            try:
-                self.follow(seed, VariedSwarm(case, Setup((), actors), Variation(**varied)))
-            finally:
-                case.doCleanups()
-
-    def follow(self, seed: int, swarm: VariedSwarm) -> None:
-        tokens: dict[str, int] = {}
-        steps = []
-        for number, (actor, call, expected) in enumerate(script(seed), 1):
-            if call["op"] in ("task_done", "task_fail"):
-                call["token"] = tokens[call["task_id"]]
-            steps.append(Step(number, actor, (call,)))
-            swarm.disturb(steps[-1])
-            swarm.start_step(steps[-1])
-            found = in_model_terms(swarm.reply((number, 0)))
-            self.assertEqual({name: found.get(name) for name in expected}, expected,
-                             "\n".join([f"seed {seed}", *(str(step)[:200] for step in steps)]))
-            if "attempt" in expected:
-                tokens[found["task_id"]] = found["token"]
+class TaskModelTest(TaskScripts, program.Case):
+    script, in_model_terms = staticmethod(script), staticmethod(in_model_terms)
 
     def test_the_scripts_reach_every_outcome(self) -> None:
         outcomes = {outcome for seed in range(100, 500, 100) for _, _, answer in script(seed)
                     for outcome in answer.get("outcomes", {}).values()}
         self.assertEqual(outcomes, {"done", "dead", "blocked", "cancelled"})
-
-    def test_restarts_of_the_coordinator_change_no_answer(self) -> None:
-        self.check(100, ("json_lines", "python"),
-                   faults=((40, "kill_and_restart"), (80, "stop_and_restart")))
-
-    def test_agents_without_a_replica_get_the_same_answers(self) -> None:
-        self.check(200, ("json_lines", "python"), replica=Replica(subscription="unused/*"))
-
-    def test_cut_links_change_no_answer(self) -> None:
-        self.check(300, ("json_lines", "json_lines"), cuts=(40, 80))
-
-    def test_remote_front_ends_get_the_same_answers(self) -> None:
-        self.check(400, ("mcp", "typescript"))
 
 
 if __name__ == "__main__":

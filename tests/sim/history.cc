@@ -345,6 +345,7 @@ void History::check_effect(const RecordRow& row, const Record* before) {
   const Deed* deed = take_commit(record.writer, record.version, what);
   if (deed == nullptr) return;
   if (deed->mutation) claims_.check_write(what, row.key, &*deed->mutation, found_);
+  if (deed->mutation) tasks_.check_fence(*deed->mutation, found_);
   const auto entry = std::find_if(deed->entries.begin(), deed->entries.end(),
                                   [&](const Entry& e) { return e.key == row.key; });
   if (entry == deed->entries.end()) {

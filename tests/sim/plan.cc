@@ -96,7 +96,8 @@ Plan Plan::drawn(std::uint64_t seed) {
   plan.chains_takes = seed % 4 == 1 || seed % 8 == 3;
   plan.detached = seed % 3 == 1;
   plan.settings = seed % 7 == 5;
-  plan.tasks = plan.tasks || plan.settings;
+  plan.task_trees = seed % 11 == 7;
+  plan.tasks = plan.tasks || plan.settings || plan.task_trees;
   // Rates and pauses can be checked only by a clock that nobody sets.
   if (seed % 14 == 5)
     plan.clocks = plan.clocks_of_other_years = plan.clocks_unsteady = plan.clocks_drift = false;

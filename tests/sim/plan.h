@@ -98,6 +98,7 @@ struct Plan {
   bool proposals = false;   // proposals and votes
   bool claims = false;      // of the keys of registers, for a while
   bool tasks = false;       // tasks: added, taken, done, failed
+  bool task_trees = false;  // with tasks: children, joins, budgets, steps and fenced writes
   bool settings = false;    // with tasks: rates, limits, pauses, throttled attempts and schedules
   bool clears = false;      // now and then the whole swarm is cleared
   bool hidden = false;      // keys that every other agent may not read

@@ -61,6 +61,11 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
   }
   const TaskState was = before == tasks_.end() ? TaskState::kOpen : before->second.state;
   const std::optional<TaskReport> report = report_of(by);
+  if (trees_.take(before == tasks_.end() ? nullptr : &before->second, *task, document->bytes, by,
+                  tasks_, found)) {
+    before->second = *std::move(task);
+    return;
+  }
   if (before == tasks_.end()) {
     settings_.take_added(*task, tasks_, found);
     if ((by == nullptr && task->by.value() != kCoordinatorName) ||
@@ -79,7 +84,8 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
     else if (!asked)
       found("tasks", fmt::format("{} is cancelled, and nobody asked for it", id));
     for (const auto& [other, one] : tasks_)
-      if (one.state == TaskState::kOpen && !one.always && one.after.contains(id))
+      if (one.state == TaskState::kOpen && !one.always && one.after.contains(id) &&
+          one.parent.empty())
         found("tasks", fmt::format("{} is cancelled, and {} comes after it", id, other));
   } else if (was == TaskState::kDead) {
     if (!report || report->kind != TaskReport::Kind::kReopen || task->state != TaskState::kOpen)
@@ -148,6 +154,7 @@ void TaskTruth::take_claim(const Claim& claim, std::int64_t wall_millis, const F
           fmt::format("{} is given to {}, and is not open", id, claim.holder.agent.value()));
     return;
   }
+  trees_.take_start(task->second, claim, tasks_, found);
   if (steady_clock_ && claim.handed_by.empty())
     settings_.take_start(task->second, wall_millis, tasks_, found);
   const auto find = [this](const std::string& other) {
@@ -197,6 +204,7 @@ void TaskTruth::clear() {
   removing_ = {};
   running_.clear();
   settings_ = {};
+  trees_ = {};
 }
 
 }  // namespace waggle::sim

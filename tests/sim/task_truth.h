@@ -18,6 +18,7 @@
 #include "protocol/record.h"
 #include "tests/sim/setting_truth.h"
 #include "tests/sim/story.h"
+#include "tests/sim/task_tree_truth.h"
 
 namespace waggle::sim {
 
@@ -39,6 +40,9 @@ class TaskTruth {
   void take_attempt(const Key& key, const Record& record, const Found& found);
   // Of any other key.
   void take_write(const Key& key, const Record& record, const Found& found);
+  void check_fence(const Mutation& write, const Found& found) const {
+    trees_.take_write(write, found);
+  }
   // A failure uses no attempt if a write of the task's holder found no room.
   void note_shortage() { had_shortage_ = true; }
   void set_steady_clock(bool steady) { steady_clock_ = steady; }
@@ -57,6 +61,7 @@ class TaskTruth {
   std::map<std::string, Effect> effects_;
   std::map<std::string, bool> running_;  // tasks of a group, and whether each is stopping
   SettingTruth settings_;
+  TaskTreeTruth trees_;
   Key removing_;  // the schedule whose removal must follow the cancellation of its task
   bool steady_clock_ = false;
   bool had_shortage_ = false;

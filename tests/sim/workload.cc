@@ -393,8 +393,12 @@ std::string Workload::task_document(const std::string& id, const std::vector<Cha
   if (!seen.empty() && random_.chance(1, 3)) {
     const Change& one = seen[random_.below(seen.size())];
     text += fmt::format(R"(,"after":["{}"])", task_id_of(one.key.value()));
-    if (one.record->version.value() % 2 == 0) text += R"(,"always":true)";
+    if (plan_.task_trees && random_.chance(2, 3))
+      text += fmt::format(R"(,"after_tree":["{}"])", task_id_of(one.key.value()));
+    if (!plan_.task_trees && one.record->version.value() % 2 == 0) text += R"(,"always":true)";
   }
+  if (plan_.task_trees && random_.chance(1, 3)) text += R"(,"budget":0.3)";
+  if (plan_.task_trees && random_.chance(1, 3)) text += R"(,"fair":"acme")";
   return text + "}";
 }
 
@@ -504,6 +508,38 @@ Command Workload::task(const Agent& agent) {
   return write;
 }
 
+// A call of the work on a task, which the agent may have lost meanwhile.
+Command Workload::tree_work(const Agent& agent, const AgentId& id) {
+  std::vector<TaskAttempt>& attempts = attempts_[id];
+  for (const auto& [pattern, own] : agent.claims().held())
+    if (is_task_key(pattern)) attempts.push_back({std::string(task_id_of(pattern)), own.token});
+  if (attempts.size() > 4) attempts.erase(attempts.begin(), attempts.end() - 4);
+  if (attempts.empty() || random_.chance(1, 2)) return task(agent);
+  const TaskAttempt attempt = attempts[random_.below(attempts.size())];
+  Key key = task_key(attempt.task);
+  std::string text;
+  if (const std::uint64_t draw = random_.below(10); draw < 5) {
+    const std::string child = child_id(attempt.task, fmt::to_string(random_.below(3)));
+    std::vector<Change> seen = agent.view_all(fmt::format("{}*", kTaskKeys));
+    std::erase_if(seen,
+                  [](const Change& one) { return task_id_of(one.key.value()).contains('/'); });
+    text = task_document(child, seen).insert(1, fmt::format(R"("parent":"{}",)", attempt.task));
+    key = task_key(child);
+  } else if (draw < 7) {
+    text = random_.chance(1, 5)
+               ? fmt::format(R"({{"amount":{},"state":"budget"}})", random_.below(3))
+               : R"({"amount":0.2,"state":"charge"})";
+  } else if (draw < 8) {
+    text = fmt::format(R"({{"name":"s{}","{}":"{}","state":"step"}})", random_.below(2),
+                       random_.chance(1, 3) ? "started" : "result", ++values_);
+  } else {
+    key = Key(fmt::format("work/{}", random_.below(3)));
+    text = fmt::to_string(++values_);
+  }
+  return WriteCommand{
+      .request = {}, .entries = {entry(key, PutOp{ContentType::kJson, text})}, .attempt = attempt};
+}
+
 WriteCommand Workload::of_two_keys(const AgentId& id) {
   WriteCommand command;
   if (random_.chance(1, 2)) {
@@ -548,6 +584,7 @@ Command Workload::next(const Agent& agent, const AgentId& id, bool observes) {
   if (plan_.detached && random_.chance(1, 5)) return detached_call(agent);
   if (plan_.ephemeral && random_.chance(1, 4)) return ephemeral(id);
   if (plan_.claims && random_.chance(1, 6)) return claim(agent);
+  if (plan_.task_trees && random_.chance(1, 2)) return tree_work(agent, id);
   if (plan_.tasks && random_.chance(1, 4)) return task(agent);
   std::uint64_t draw = random_.below(100);
   if (observes && !random_.chance(1, 8)) draw = 88 + draw % 12;  // asks and reads

@@ -6,6 +6,7 @@
 // One thread.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,7 @@ class Workload {
   [[nodiscard]] Command task(const Agent& agent);
   [[nodiscard]] std::string task_document(const std::string& id, const std::vector<Change>& seen);
   [[nodiscard]] WriteCommand cancellation(const Key& task);
+  [[nodiscard]] Command tree_work(const Agent& agent, const AgentId& id);
   [[nodiscard]] Command work_on(const std::string& key);
   [[nodiscard]] WriteCommand write(const Agent& agent, const AgentId& id);
   [[nodiscard]] Command detached_call(const Agent& agent);
@@ -73,6 +75,7 @@ class Workload {
   const Plan& plan_;
   std::uint64_t values_ = 0;
   std::uint64_t large_values_ = 0;
+  std::map<AgentId, std::vector<TaskAttempt>> attempts_;  // the latest of each agent
 };
 
 }  // namespace waggle::sim

@@ -13,7 +13,7 @@ waggle_add_test(typescript_pack
 waggle_python_tests(typescript ${environment})
 foreach(name IN ITEMS agent_test browser_test encoding_test faults_test large_values_test
     local_copy_test network_test page_end_test rejoin_test returning_test shared_text_test
-    slow_link_test typing_test work_test)
+    slow_link_test task_trees_test typing_test work_test)
   waggle_add_test(typescript_${name} COMMAND node ${name}.mjs ENVIRONMENT ${environment})
 endforeach()
 

@@ -30,6 +30,7 @@
 #include "ops/instance_finder.h"
 #include "ops/interval_mode.h"
 #include "ops/value_json.h"
+#include "runtime/inherited_attempt.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::python {
@@ -65,6 +66,7 @@ AgentRuntimeOptions runtime_options(const Arguments& given) {
   options.group_keys = given.texts("group_keys");
   options.accept_new_store = given.flag("accept_new_store");
   options.explain = true;
+  options.attempt = inherited_attempt(given.text("swarm"), given.text("endpoint"));
   options.interval = value_or_throw(cli::interval_from(given));
   if (given.has("subscribe")) {
     options.partial.emplace();

@@ -1,6 +1,7 @@
 """Shared state, sync rounds, claims, tasks and votes for swarms of agents."""
 
 from ._extension import _native
+from ._fence import unfenced
 from ._nowait import ReplyFuture
 from .agent import Agent
 from .async_agent import AsyncAgent
@@ -10,10 +11,10 @@ from .claims import Claim, Task
 from .consensus import ConsensusManager, ConsensusResult
 from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
-from .errors import (ClaimTimeout, Conflict, Denied, HeldBack, NotFound, Overloaded,
-                     PermanentFailure,
-                     Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Throttled, Timeout,
-                     Unavailable, UnknownId, Unsupported, WaggleError, WorkLost)
+from .errors import (ClaimTimeout, Conflict, Denied, HeldBack, MayHaveHappened, NotFound,
+                     Overloaded, PermanentFailure, Rejected, RoundFailed, Stale, TaskStopped,
+                     TaskTimeout, Throttled, Timeout, Unavailable, UnknownId, Unsupported,
+                     WaggleError, WorkLost)
 from .interval import Interval
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
@@ -27,10 +28,9 @@ __version__ = _native.version
 __all__ = [
     "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
     "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Detached", "HeldBack",
-    "Input", "Interval", "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure",
-    "Rejected",
-    "Reply", "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
-    "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped",
-    "TaskTimeout", "Throttled", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",
-    "WorkLost", "register_encoder", "value_of",
+    "Input", "Interval", "MayHaveHappened", "MemoryProvider", "NotFound", "Offer", "Overloaded",
+    "PermanentFailure", "Rejected", "Reply", "ReplyFuture", "RoundFailed", "Scene", "Simulation",
+    "Stale", "StateRequest", "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator",
+    "Task", "TaskStopped", "TaskTimeout", "Throttled", "Timeout", "Unavailable", "UnknownId",
+    "Unsupported", "WaggleError", "WorkLost", "register_encoder", "unfenced", "value_of",
 ]

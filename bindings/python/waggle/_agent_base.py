@@ -1,6 +1,7 @@
 """What Agent and AsyncAgent share."""
 
 import contextlib
+import copy
 import os
 import random
 import threading
@@ -9,13 +10,16 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Self, TypeAlias, TypeVar, cast
 
 from . import _native
 from ._callers import new_caller
 from ._feeds import AreaFeed, StateRequestFeed
+from ._fence import Fence
+from ._nowait import NoWait, ReplyFuture
 from ._pool import Pool, StopEvent
-from ._session import Results, Session, in_handler, log
+from ._session import FencedSession, Results, Session, in_handler, log
+from ._task_calls import TaskCalls
 from ._transfers import Check, FileOperations
 from .changes import ChangeFeed, matches_key
 from .claims import Task
@@ -74,6 +78,9 @@ class _CallBuilder(Operations[Call]):
 
 
 class AgentBase(FileOperations[R]):
+    nowait: FileOperations[ReplyFuture[Reply]]
+    _task_calls = TaskCalls
+
     def __init__(
         self, id: str, coordinator: str | SwarmCoordinator | None = None, *,
         swarm: str | None = None, data: Path = "", observer: bool = False,
@@ -219,6 +226,18 @@ class AgentBase(FileOperations[R]):
             yield
         finally:
             self._blocks.discard(grant["token"])
+
+    @contextlib.contextmanager
+    def _working_on(self, task: Task) -> Iterator[None]:
+        task._worker = self
+        with task._follow_ups, task._fence.applied():
+            yield
+
+    def _fenced(self, fence: Fence) -> Self:
+        handle = copy.copy(self)
+        handle._session = cast(Session, FencedSession(self._session, fence))
+        handle.nowait = NoWait(handle._session)
+        return handle
 
     def _pool(self, function: object, can: Sequence[str] | None, of: str, ttl: Duration,
               wake: Callable[[], object], *, workers: int, wait: Duration | None,

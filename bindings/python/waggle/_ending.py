@@ -16,7 +16,6 @@ from .values import make_call
 
 _STOP_OUTCOMES = {"cancelled": "cancelled", "deadline": "timed out", "lost": "lost",
                   "interrupted": "given back"}
-_CLAIM_ENDED = ("stale_token", "closed", "claimed")
 _STORED_LENGTH = 4096  # the library shortens a failure further, to its limits in bytes
 
 
@@ -66,12 +65,10 @@ class Ending:
         self.refusal = error_from(result)
         if result["code"] in ("unavailable", "unknown", "timeout"):  # the agent has stopped
             self._finish("unknown")
-        elif result.get("reason") in ("stale_token", "closed"):
+        elif "attempt_end" in result:
             self._report_refused(result)
-        else:
-            # A report that is too large, or was never queued, would be refused again.
-            invalid = result["code"] == "rejected" and "seq" not in result
-            self._fail(self.refusal, retry=not invalid and result.get("reason") != "too_large")
+        else:  # it has not reached the coordinator, or this worker may not report
+            self._fail(self.refusal, retry=False)
 
     def _fail(self, error: BaseException, *, retry: bool) -> None:
         """If the report is refused as invalid, it gives up as little of it as it must."""
@@ -93,7 +90,7 @@ class Ending:
                 refused({"code": "rejected", "text": f'"retry_after": {invalid}'}, refusal)
 
         def refused(result: Mapping[str, Any], earlier: str | None) -> None:
-            if result["code"] != "rejected" or not fallback_delays:
+            if result["code"] != "rejected" or "attempt_end" in result or not fallback_delays:
                 return self._report_refused(result)
             if not earlier:
                 self.refusal = error_from(result)
@@ -105,13 +102,15 @@ class Ending:
         if self._task._reported:
             self.refusal = None
             self._finish(self._task._reported)
-        elif result["code"] == "denied" and result.get("reason") not in _CLAIM_ENDED:
+        elif result.get("attempt_end") in ("done", "failed", "throttled"):
+            self._finish(result["attempt_end"])
+        elif "attempt_end" in result:
+            self._release(result["attempt_end"])
+        elif result["code"] == "denied":
             self.refusal, self.denied = error_from(result), True
             self._release("unknown")
         else:
-            cause = self._task.stop_reason if self._task.lost else None
-            closed = result.get("reason") == "closed"
-            self._release(_STOP_OUTCOMES[cause or ("cancelled" if closed else "lost")])
+            self._release("lost")
 
     def _report(self, op: str, outcome: str, refused: Callable[[Mapping[str, Any]], None],
                 **arguments: Any) -> None:
@@ -121,7 +120,7 @@ class Ending:
             else:
                 self._finish(outcome)
 
-        self._send(op, dict(arguments, task_id=self._task.id), answered)
+        self._send(op, dict(arguments, task_id=self._task.id, final=True), answered)
 
     def _release(self, outcome: str) -> None:
         """Also frees the group place of a cancelled task."""
@@ -151,6 +150,7 @@ class Ending:
 
     def _finish(self, outcome: str) -> None:
         self._task._stop_listening()
+        self._task._fence.applies = outcome != "done"
         self.changed_at = time.monotonic()
         self.outcome = outcome
         self._on_outcome()

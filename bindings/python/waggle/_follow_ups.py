@@ -1,4 +1,4 @@
-"""The tasks that an attempt adds with `nowait`, which a full swarm refuses instead of deferring."""
+"""The tasks that an attempt adds with `nowait`, and without which it must not be completed."""
 
 import contextvars
 from collections.abc import Callable
@@ -17,7 +17,7 @@ class FollowUps:
     """Collects them within a `with` block."""
 
     def __init__(self) -> None:
-        self._futures: list[ReplyFuture[Any]] = []
+        self._futures: list[tuple[ReplyFuture[Any], bool]] = []
         self._collecting = False  # an asyncio task can outlive the work whose context it copied
 
     def is_empty(self) -> bool:
@@ -31,18 +31,20 @@ class FollowUps:
         self._collecting = False
         current.set(self._outer)
 
-    def add(self, future: "ReplyFuture[Any]") -> None:
+    def add(self, future: "ReplyFuture[Any]", is_child: bool) -> None:
+        """Any refusal of a child counts. For another task, only that of a full swarm does."""
         if self._collecting:
-            self._futures.append(future)
+            self._futures.append((future, is_child))
 
     def settle(self, accepted: Callable[[], None], refused: Callable[[WaggleError], None]) -> None:
         """Calls one of the two when the results are in. The work may have handled a refusal."""
         while self._futures:
-            if not self._futures[-1].done():
-                self._futures[-1].add_done_callback(lambda _: self.settle(accepted, refused))
+            future, is_child = self._futures[-1]
+            if not future.done():
+                future.add_done_callback(lambda _: self.settle(accepted, refused))
                 return
-            future = self._futures.pop()
-            if (error := future._unretrieved) and error.reason in _NO_ROOM:
+            self._futures.pop()
+            if (error := future._unretrieved) and (is_child or error.reason in _NO_ROOM):
                 future.exception()  # the failed attempt reports it, so it is not lost
                 refused(error)
                 return

@@ -91,7 +91,7 @@ class NoWait(FileOperations[ReplyFuture[Reply]]):
                 log.exception("a future's callback failed")
 
         ticket = self._session.submit([make_call(op, arguments, durations)], resolve)
-        if op == "task_add" and (follow_ups := _follow_ups.current.get()):
-            follow_ups.add(future)
+        if op in ("task_add", "task_spawn") and (follow_ups := _follow_ups.current.get()):
+            follow_ups.add(future, op == "task_spawn")
             self._session.expedite(ticket)
         return future

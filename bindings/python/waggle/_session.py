@@ -15,6 +15,7 @@ from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
 from ._callers import with_caller
+from ._fence import Fence, current_attempt
 from ._simulation import SimulationThread
 from ._transfers import has_source, stored, with_sources, without_sources
 from ._update import ExactRead, parse_exactly
@@ -121,6 +122,7 @@ class Session:
         # By claim pattern. Each is told the outcome if the application reports that task itself.
         self.open_tasks: dict[str, Callable[[str], None]] = {}
         self.id = self.native.id()
+        self.place = options["endpoint"], options["swarm"]
         self.has_data = bool(options["data"])
         self.unstored: WaggleError | None = None  # of a nowait write, until wait_stored() raises it
         self._loss_key = object()  # outlives the session in _lifetime.losses
@@ -158,6 +160,8 @@ class Session:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
             else:
+                if (attempt := current_attempt(self.place)) is not None:
+                    calls = [{**call, "attempt": attempt} for call in calls]
                 self._start(ticket, list(map(with_caller, calls)), may_upload)
         except BaseException:
             self.abandon(ticket)
@@ -402,3 +406,20 @@ class Session:
             listener.on_event(event)
             if self.closed or self.failure:
                 listener.close(self.failure)
+
+
+class FencedSession:
+    """Stands for a session, and submits its calls as a part of one attempt from any thread."""
+
+    def __init__(self, session: Session, fence: Fence) -> None:
+        vars(self).update(_session=session, _fence=fence)
+
+    def submit(self, *arguments: Any, **options: Any) -> Any:
+        with self._fence.applied():
+            return self._session.submit(*arguments, **options)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._session, name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self._session, name, value)

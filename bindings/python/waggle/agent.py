@@ -18,12 +18,12 @@ from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerThreads
 from ._interrupts import on_interrupt
-from ._nowait import NoWait, ReplyFuture
+from ._nowait import NoWait
 from ._pool import StopEvent
 from ._pool_threads import PoolThreads
 from ._session import Results, Submit
 from ._simulation import SimulationThread
-from ._transfers import FileOperations, ReadAttempts, download, loaded
+from ._transfers import ReadAttempts, download, loaded
 from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
 from .changes import Change
@@ -151,7 +151,7 @@ class Agent(AgentBase[Reply]):
         with self._block(grant):
             task = Task(self._session, grant)
             try:
-                with on_interrupt(task._note_interrupt), task._follow_ups:
+                with on_interrupt(task._note_interrupt), self._working_on(task):
                     self._fetch_results(task)
                     yield task
             except BaseException as error:
@@ -176,7 +176,7 @@ class Agent(AgentBase[Reply]):
         is set, or on SIGINT or SIGTERM. It waits for the running functions first. SIGTERM and
         `stop` let them run for up to `grace` before stopping them. While tasks are short, up to
         `batch` are fetched and reported at once, and a crash can make that many run again.
-        Raises HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
+        Raises HeldBack if `wait` ends while a limit, a pause or a budget holds back its tasks.
         """
         if inspect.iscoroutinefunction(function):
             raise Rejected("a coroutine function needs an AsyncAgent")
@@ -248,7 +248,7 @@ class Agent(AgentBase[Reply]):
     def _work_on(self, function: Callable[[Task], Any], task: Task) -> BaseException | None:
         try:
             self._fetch_results(task)
-            with task._follow_ups:
+            with self._working_on(task):
                 if (result := function(task)) is not None:
                     task.result = result
         except BaseException as error:
@@ -314,7 +314,7 @@ class Agent(AgentBase[Reply]):
             raise
 
     def _start(self) -> None:
-        self.nowait: FileOperations[ReplyFuture[Reply]] = NoWait(self._session)
+        self.nowait = NoWait(self._session)
         connected = threading.Event()
         self._session.on_connected = connected.set
         self._pump_thread = self._spawn(self._pump)

@@ -21,10 +21,11 @@ from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerTasks
 from ._interrupts import on_interrupt
-from ._nowait import NoWait, ReplyFuture
+from ._nowait import NoWait
 from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results, Submit
-from ._transfers import FileOperations, ReadAttempts, download, loaded
+from ._task_calls import AsyncTaskCalls
+from ._transfers import ReadAttempts, download, loaded
 from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
 from .changes import Change
@@ -63,6 +64,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         finally:
             self._session.on_connected = None
         return self
+
+    _task_calls = AsyncTaskCalls
 
     async def close(self) -> None:
         """Waits up to 5 s for pending writes, releases all claims and leaves the swarm.
@@ -206,7 +209,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             task = Task(self._session, grant)
             try:
                 with (on_interrupt(task._note_interrupt), cancelled_on_stop(task),
-                      task._follow_ups):
+                      self._working_on(task)):
                     await self._fetch_results(task)
                     yield task
             except BaseException as error:
@@ -235,7 +238,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         is set, when it is cancelled, or on SIGINT or SIGTERM. It waits for the running functions
         first. SIGTERM and `stop` let them run for up to `grace`. While tasks are short,
         up to `batch` are fetched and reported at once, and a crash can make that many run again.
-        Raises HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
+        Raises HeldBack if `wait` ends while a limit, a pause or a budget holds back its tasks.
         """
         loop, woken, is_waking = self._attach(), asyncio.Event(), False
         running: set[asyncio.Task[None]] = set()
@@ -325,7 +328,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                        driver: asyncio.Task[Any] | None) -> None:
         error, handled_before = None, sys.exception()
         try:
-            with cancelled_on_stop(task), task._follow_ups:
+            with cancelled_on_stop(task), self._working_on(task):
                 if task.results_omitted:
                     await self._fetch_results(task)
                 if (result := await _resolved(function(task))) is not None:
@@ -452,7 +455,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         return not isinstance(error, Exception)
 
     def _start(self) -> None:
-        self.nowait: FileOperations[ReplyFuture[Reply]] = NoWait(self._session, self._attach)
+        self.nowait = NoWait(self._session, self._attach)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._handlers: set[asyncio.Task[None]] = set()
         self._reads = 0

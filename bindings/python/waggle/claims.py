@@ -3,10 +3,13 @@
 import math
 import time
 from collections.abc import Callable
+from decimal import Decimal
 from typing import Any, Literal, Never, TypeAlias
 
+from ._fence import Fence
 from ._follow_ups import FollowUps
 from ._session import Session
+from ._task_calls import TaskCalls
 from .errors import TaskStopped, WaggleError
 from .values import Call, Duration, Reply, value_of
 
@@ -59,7 +62,10 @@ class Claim:
 
 
 class Task(Claim):
-    """A claimed task. Its `result` and `writes`, both JSON, are committed after the work."""
+    """A claimed task. Its `result` and `writes`, both JSON, are committed after the work.
+
+    With an AsyncAgent, await spawn(), charge() and step().
+    """
 
     def __init__(self, session: Session, grant: Reply) -> None:
         self.id: str = grant["task_id"]
@@ -69,6 +75,7 @@ class Task(Claim):
         self.results_omitted: list[str] = list(grant.get("results_omitted", ()))  # not readable
         self.outcomes: dict[str, dict[str, str]] = grant.get("outcomes", {})  # with `always`
         self.attempt: int = grant["task"].get("attempts", 0) + 1
+        self.parent: str | None = grant["task"].get("parent")
         self.traceparent: str | None = grant["task"].get("traceparent")
         # Replaces the backoff if the work raises. It can be the value of a Retry-After header.
         self.retry_after: Duration | None = None
@@ -80,8 +87,39 @@ class Task(Claim):
         self._reported: str | None = None  # the outcome, if the work reported it itself
         self._on_stop: Callable[[], None] | None = None
         self._follow_ups = FollowUps()
+        self._fence = Fence(session.place, f"{self.id}@{grant['token']}")
+        self._steps: dict[str, dict[str, Any]] = grant["task"].get("steps", {})
+        self._worker: Any = None  # the agent, once the work has started
         super().__init__(session, grant)
         session.open_tasks[self.pattern] = self._note_report
+
+    @property
+    def agent(self) -> Any:
+        """The worker's agent, with its writes fenced by this task from any thread."""
+        return self._worker._fenced(self._fence)
+
+    def spawn(self, title: str, *, name: str, **options: Any) -> Any:
+        """Adds a child, and returns its id. A retry that uses the name again gets the same child.
+
+        The options are those of task_spawn().
+        """
+        return self._calls().call("task_spawn", "task_id", parent=self.id, title=title,
+                                  name=name, **options)
+
+    def charge(self, amount: float | Decimal | str) -> Any:
+        """Adds to what the task has spent. That counts however the attempt ends."""
+        return self._calls().call("task_charge", None, task_id=self.id, amount=amount)
+
+    def step(self, name: str, function: Callable[[], Any], *, once: bool = False) -> Any:
+        """Returns the result of `function()` as JSON data, which a retry gets without running it.
+
+        With `once`, a step that has begun before and has no result raises MayHaveHappened.
+        """
+        return self._calls().step(name, function, once)
+
+    def _calls(self) -> TaskCalls:
+        calls: TaskCalls = self._worker._task_calls(self)
+        return calls
 
     def check(self) -> None:
         """Raises TaskStopped if the work should stop. Blocking work calls it between its steps."""

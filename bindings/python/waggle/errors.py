@@ -46,6 +46,10 @@ class PermanentFailure(Exception):
     """Raise it from the work on a task to fail the task without a retry."""
 
 
+class MayHaveHappened(PermanentFailure):
+    """A step with once=True has begun before, and has stored no result."""
+
+
 class Throttled(Exception):
     """Raise it from the work on a task if a rate limit has refused that work.
 
@@ -85,7 +89,7 @@ class Overloaded(Unavailable):
 
 
 class HeldBack(Overloaded):
-    """work() has ended while a rate, a pause or throttling holds back tasks that it could run."""
+    """work() has ended while a rate, a pause, throttling or a budget holds back its tasks."""
 
     outcomes: Mapping[str, int] = {}  # what work() would have returned
 

@@ -505,7 +505,8 @@ class Operations(ABC, Generic[R]):
         deadline: Duration | None = None, not_before: datetime | Duration | None = None,
         group: str | None = None, concurrency: int | None = None, traceparent: str | None = None,
         metadata: Mapping[str, str] | None = None, rate: str | None = None,
-        expires: Duration | None = None,
+        expires: Duration | None = None, after_tree: Sequence[str] | None = None,
+        budget: float | Decimal | str | None = None, fair: str | None = None,
     ) -> R:
         """Add a task to the queue."""
         return self._call("task_add", locals(), "backoff", "deadline", "expires")
@@ -523,7 +524,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskWriteReply)
     def task_done(
         self, task_id: str, result: Any = None, *, token: int | None = None,
-        writes: Sequence[Mapping[str, Any]] | None = None,
+        writes: Sequence[Mapping[str, Any]] | None = None, final: bool | None = None,
     ) -> R:
         """Report a task as done."""
         return self._call("task_done", locals())
@@ -532,7 +533,7 @@ class Operations(ABC, Generic[R]):
     def task_fail(
         self, task_id: str, why: str | None = None, *, token: int | None = None,
         retry: bool | None = None, retry_after: datetime | Duration | None = None,
-        output: str | None = None, throttled: bool | None = None,
+        output: str | None = None, throttled: bool | None = None, final: bool | None = None,
     ) -> R:
         """Report a failed attempt."""
         return self._call("task_fail", locals())
@@ -540,6 +541,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskWaitReply)
     def task_wait(
         self, task_id: str | Sequence[str], *, wait: Duration | None = None,
+        tree: bool | None = None,
     ) -> R:
         """Wait until tasks have ended, and get their results."""
         return self._call("task_wait", locals(), "wait")
@@ -627,7 +629,7 @@ class Operations(ABC, Generic[R]):
     def task_cancel(
         self, task_id: str, *, dependents: bool | None = None,
     ) -> R:
-        """Cancel an open or dead task."""
+        """Cancel a task and all its descendants."""
         return self._call("task_cancel", locals())
 
     @returns(replies.TaskCancelAllReply)
@@ -640,6 +642,51 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Cancel all open and dead tasks that match the filters."""
         return self._call("task_cancel_all", locals())
+
+    @returns(replies.TaskSpawnReply)
+    def task_spawn(
+        self, parent: str, title: str, name: str, *, body: Any = None,
+        needs: Sequence[str] | None = None, priority: int | None = None,
+        after: Sequence[str] | None = None, always: bool | None = None, retries: int | None = None,
+        backoff: Duration | None = None, deadline: Duration | None = None,
+        not_before: datetime | Duration | None = None, group: str | None = None,
+        concurrency: int | None = None, traceparent: str | None = None,
+        metadata: Mapping[str, str] | None = None, rate: str | None = None,
+        expires: Duration | None = None, after_tree: Sequence[str] | None = None,
+        budget: float | Decimal | str | None = None, token: int | None = None,
+    ) -> R:
+        """Add a child to a running task, unless it has one of that name."""
+        return self._call("task_spawn", locals(), "backoff", "deadline", "expires")
+
+    @returns(replies.TaskWriteReply)
+    def task_charge(
+        self, task_id: str, amount: float | Decimal, *, token: int | None = None,
+        number: int | None = None,
+    ) -> R:
+        """Add to what a task has spent."""
+        return self._call("task_charge", locals())
+
+    @returns(replies.TaskWriteReply)
+    def task_budget(
+        self, task_id: str, amount: float | Decimal,
+    ) -> R:
+        """Set the budget of a task and its descendants."""
+        return self._call("task_budget", locals())
+
+    @returns(replies.TaskWriteReply)
+    def task_set_step(
+        self, task_id: str, name: str, result: Any = None, *, started: str | None = None,
+        forget: bool | None = None, token: int | None = None,
+    ) -> R:
+        """Store the result of a task's step, or forget the step."""
+        return self._call("task_set_step", locals())
+
+    @returns(replies.TaskTreeReply)
+    def task_tree(
+        self, task_id: str, *, results: bool | None = None, limit: int | None = None,
+    ) -> R:
+        """Show a task and its descendants, with their attempts and costs."""
+        return self._call("task_tree", locals())
 
     @returns(replies.SendReply)
     def message_send(
@@ -988,7 +1035,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.TaskCountsReply)
     def task_counts(
-        self, group: str | None = None,
+        self, group: str | None = None, *, search: str | None = None,
     ) -> R:
         """Count the open and dead tasks by stage."""
         return self._call("task_counts", locals())

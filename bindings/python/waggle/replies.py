@@ -876,6 +876,16 @@ class TaskFailure(TypedDict):
     output: NotRequired[str]
     throttled: NotRequired[bool]
     repeats: NotRequired[int]
+    token: NotRequired[int]
+    started_at: NotRequired[int]
+    lost: NotRequired[bool]
+
+
+class TaskStep(TypedDict):
+    """A step that an attempt has stored."""
+
+    result: NotRequired[Any]
+    started: NotRequired[str]
 
 
 class TaskRecord(TypedDict):
@@ -886,6 +896,7 @@ class TaskRecord(TypedDict):
     needs: NotRequired[list[str]]
     priority: NotRequired[int]
     after: NotRequired[list[str]]
+    after_tree: NotRequired[list[str]]
     always: NotRequired[bool]
     retries: int
     backoff_ms: int
@@ -896,6 +907,9 @@ class TaskRecord(TypedDict):
     concurrency: NotRequired[int]
     rate: NotRequired[str]
     traceparent: NotRequired[str]
+    parent: NotRequired[str]
+    fair: NotRequired[str]
+    budget: NotRequired[float]
     by: str
     added_at: int
     added: int
@@ -909,6 +923,13 @@ class TaskRecord(TypedDict):
     ended_at: NotRequired[int]
     ended_by: NotRequired[str]
     result: NotRequired[Any]
+    started_at: NotRequired[int]
+    steps: NotRequired[dict[str, TaskStep]]
+    cost: NotRequired[float]
+    charges: NotRequired[dict[str, int]]
+    tree_cancelled: NotRequired[bool]
+    deleted_tasks: NotRequired[int]
+    deleted_cost: NotRequired[float]
 
 
 ClaimEndCause: TypeAlias = Literal["lost", "cancelled", "deadline"]
@@ -1097,6 +1118,9 @@ class TaskWriteReply(Reply):
     returned_key: str
     id: str
     task_id: str
+    attempt_end: Literal[
+        "done", "failed", "throttled", "cancelled", "timed out", "lost", "given back"
+    ]
 
     @overload
     def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
@@ -1124,6 +1148,13 @@ class TaskWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
+
+    @overload
+    def __getitem__(self, name: Literal[
+        "attempt_end"
+    ]) -> Literal[
+        "done", "failed", "throttled", "cancelled", "timed out", "lost", "given back"
+    ]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1206,6 +1237,7 @@ class TaskResult(TypedDict):
     result: NotRequired[Any]
     why: NotRequired[str]
     blocked_by: NotRequired[str]
+    spent: NotRequired[float]
 
 
 class TaskWaitReply(Reply):
@@ -1236,7 +1268,7 @@ class TaskInfo(TypedDict):
     id: str
     version: int
     stage: NotRequired[TaskStage]
-    held_back: NotRequired[Literal["paused", "throttled"]]
+    held_back: NotRequired[Literal["paused", "throttled", "over_budget"]]
     holder: NotRequired[str]
     label: NotRequired[str]
     token: NotRequired[int]
@@ -1245,6 +1277,7 @@ class TaskInfo(TypedDict):
     needs: NotRequired[list[str]]
     priority: NotRequired[int]
     after: NotRequired[list[str]]
+    after_tree: NotRequired[list[str]]
     always: NotRequired[bool]
     retries: int
     backoff_ms: int
@@ -1255,6 +1288,9 @@ class TaskInfo(TypedDict):
     concurrency: NotRequired[int]
     rate: NotRequired[str]
     traceparent: NotRequired[str]
+    parent: NotRequired[str]
+    fair: NotRequired[str]
+    budget: NotRequired[float]
     by: str
     added_at: int
     added: int
@@ -1268,6 +1304,13 @@ class TaskInfo(TypedDict):
     ended_at: NotRequired[int]
     ended_by: NotRequired[str]
     result: NotRequired[Any]
+    started_at: NotRequired[int]
+    steps: NotRequired[dict[str, TaskStep]]
+    cost: NotRequired[float]
+    charges: NotRequired[dict[str, int]]
+    tree_cancelled: NotRequired[bool]
+    deleted_tasks: NotRequired[int]
+    deleted_cost: NotRequired[float]
 
 
 class TaskListReply(Reply):
@@ -1291,7 +1334,7 @@ class TaskInfoReply(Reply):
     id: str
     version: int
     stage: TaskStage
-    held_back: Literal["paused", "throttled"]
+    held_back: Literal["paused", "throttled", "over_budget"]
     holder: str
     label: str
     token: int
@@ -1300,6 +1343,7 @@ class TaskInfoReply(Reply):
     needs: list[str]
     priority: int
     after: list[str]
+    after_tree: list[str]
     always: bool
     retries: int
     backoff_ms: int
@@ -1310,6 +1354,9 @@ class TaskInfoReply(Reply):
     concurrency: int
     rate: str
     traceparent: str
+    parent: str
+    fair: str
+    budget: float
     by: str
     added_at: int
     added: int
@@ -1323,33 +1370,46 @@ class TaskInfoReply(Reply):
     ended_at: int
     ended_by: str
     result: Any
+    started_at: int
+    steps: dict[str, TaskStep]
+    cost: float
+    charges: dict[str, int]
+    tree_cancelled: bool
+    deleted_tasks: int
+    deleted_cost: float
 
     @overload
     def __getitem__(self, name: Literal[
-        "id", "holder", "label", "title", "group", "rate", "traceparent", "by", "ended_by"
+        "id", "holder", "label", "title", "group", "rate", "traceparent", "parent", "fair", "by",
+        "ended_by"
     ]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal[
         "version", "token", "priority", "retries", "backoff_ms", "deadline_ms", "not_before",
         "expires_at", "concurrency", "added_at", "added", "attempts", "reported_under", "retry_at",
-        "retry_after_ms", "ended_at"
+        "retry_after_ms", "ended_at", "started_at", "deleted_tasks"
     ]) -> int: ...
 
     @overload
     def __getitem__(self, name: Literal["stage"]) -> TaskStage: ...
 
     @overload
-    def __getitem__(self, name: Literal["held_back"]) -> Literal["paused", "throttled"]: ...
+    def __getitem__(self, name: Literal[
+        "held_back"
+    ]) -> Literal["paused", "throttled", "over_budget"]: ...
 
     @overload
     def __getitem__(self, name: Literal["body", "result"]) -> Any: ...
 
     @overload
-    def __getitem__(self, name: Literal["needs", "after"]) -> list[str]: ...
+    def __getitem__(self, name: Literal["needs", "after", "after_tree"]) -> list[str]: ...
 
     @overload
-    def __getitem__(self, name: Literal["always"]) -> bool: ...
+    def __getitem__(self, name: Literal["always", "tree_cancelled"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["budget", "cost", "deleted_cost"]) -> float: ...
 
     @overload
     def __getitem__(self, name: Literal[
@@ -1358,6 +1418,12 @@ class TaskInfoReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["failures", "stops"]) -> list[TaskFailure]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["steps"]) -> dict[str, TaskStep]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["charges"]) -> dict[str, int]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1497,6 +1563,117 @@ class TaskCancelAllReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["cancelled"]) -> list[str]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskSpawnReply(Reply):
+    """The result of spawning a task. `changed` is false if the child was there already."""
+
+    ok: bool
+    code: Code
+    level: Level
+    revision: int
+    changed: bool
+    reason: str
+    text: str
+    key: str
+    conflict: str
+    committed: KeyRecord
+    parked: str
+    returned: RegisterValue
+    incarnation: str
+    seq: int
+    queued_as: WriteNumber
+    merged: bool
+    returned_key: str
+    id: str
+    task_id: str
+
+    @overload
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["code"]) -> Code: ...
+
+    @overload
+    def __getitem__(self, name: Literal["level"]) -> Level: ...
+
+    @overload
+    def __getitem__(self, name: Literal["revision", "seq"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal[
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key", "id",
+        "task_id"
+    ]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["committed"]) -> KeyRecord: ...
+
+    @overload
+    def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: Literal["queued_as"]) -> WriteNumber: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskAttempt(TypedDict):
+    """An attempt at a task."""
+
+    worker: str
+    outcome: Literal["held", "failed", "done", "cancelled", "given back", "handed over", "lost"]
+    why: NotRequired[str]
+    output: NotRequired[str]
+    started_ms: NotRequired[int]
+    ended_ms: NotRequired[int]
+
+
+class TreeTask(TypedDict):
+    """A task in a tree."""
+
+    id: str
+    title: str
+    state: TaskStage
+    held_back: NotRequired[Literal["paused", "throttled", "over_budget"]]
+    added_at: NotRequired[int]
+    priority: NotRequired[int]
+    attempts: NotRequired[int]
+    holder: NotRequired[str]
+    agent: NotRequired[str]
+    group: NotRequired[str]
+    parent: NotRequired[str]
+    why: NotRequired[str]
+    depth: int
+    runs: list[TaskAttempt]
+    cost: float
+    spent: float
+    budget: NotRequired[float]
+    tasks: int
+    ended_at: NotRequired[int]
+    tree_cancelled: NotRequired[bool]
+    deleted_tasks: NotRequired[int]
+    has_result: NotRequired[bool]
+    result: NotRequired[Any]
+
+
+class TaskTreeReply(Reply):
+    """A task and its descendants."""
+
+    tasks: list[TreeTask]
+
+    @overload
+    def __getitem__(self, name: Literal["tasks"]) -> list[TreeTask]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2526,7 +2703,8 @@ FindingCause: TypeAlias = Literal[
     "no_worker", "starved_task", "full_group", "parked_conflict", "missing_voters",
     "missing_offers", "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait",
     "limit_reached", "stalled_holder", "refused_requests", "failing_task", "delayed_task",
-    "missing_reply", "standstill", "failing_rounds", "unapplied_proposal", "paused_group"
+    "missing_reply", "standstill", "failing_rounds", "unapplied_proposal", "paused_group",
+    "used_budget"
 ]
 
 
@@ -2753,12 +2931,15 @@ class TaskItem(TypedDict):
     id: str
     title: str
     state: TaskStage
-    held_back: NotRequired[Literal["paused", "throttled"]]
+    held_back: NotRequired[Literal["paused", "throttled", "over_budget"]]
     added_at: NotRequired[int]
     priority: NotRequired[int]
     attempts: NotRequired[int]
     holder: NotRequired[str]
     agent: NotRequired[str]
+    group: NotRequired[str]
+    parent: NotRequired[str]
+    why: NotRequired[str]
 
 
 class TaskPageReply(Reply):
@@ -2787,9 +2968,13 @@ class TaskCountsReply(Reply):
     held: int
     later: int
     dead: int
+    restricted: bool
 
     @overload
     def __getitem__(self, name: Literal["waits", "ready", "held", "later", "dead"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["restricted"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2802,16 +2987,19 @@ class TaskLinksReply(Reply):
     """The dependencies of a task."""
 
     stage: TaskStage
-    held_back: Literal["paused", "throttled"]
+    held_back: Literal["paused", "throttled", "over_budget"]
     after: list[TaskItem]
     dependents: list[TaskItem]
     dependent_count: int
+    tree_open: bool
 
     @overload
     def __getitem__(self, name: Literal["stage"]) -> TaskStage: ...
 
     @overload
-    def __getitem__(self, name: Literal["held_back"]) -> Literal["paused", "throttled"]: ...
+    def __getitem__(self, name: Literal[
+        "held_back"
+    ]) -> Literal["paused", "throttled", "over_budget"]: ...
 
     @overload
     def __getitem__(self, name: Literal["after", "dependents"]) -> list[TaskItem]: ...
@@ -2820,21 +3008,13 @@ class TaskLinksReply(Reply):
     def __getitem__(self, name: Literal["dependent_count"]) -> int: ...
 
     @overload
+    def __getitem__(self, name: Literal["tree_open"]) -> bool: ...
+
+    @overload
     def __getitem__(self, name: str) -> Any: ...
 
     def __getitem__(self, name: str) -> Any:
         return super().__getitem__(name)
-
-
-class TaskAttempt(TypedDict):
-    """An attempt at a task."""
-
-    worker: str
-    outcome: Literal["held", "failed", "done", "cancelled", "given back", "lost"]
-    why: NotRequired[str]
-    output: NotRequired[str]
-    started_ms: NotRequired[int]
-    ended_ms: NotRequired[int]
 
 
 class TaskAttemptsReply(Reply):

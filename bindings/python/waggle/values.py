@@ -26,7 +26,7 @@ File: TypeAlias = str | PathLike[str] | IO[bytes]
 OMITTED: Any = object()
 
 _LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "capabilities",
-                             "paths"})
+                             "paths", "after_tree"})
 _NESTED_DURATIONS = frozenset({"every", "for", "retention", "min_interval"})
 _TIMESTAMPS = frozenset({"since", "from", "until"})
 _SETTINGS = frozenset({"privacy", "timetable", "coalesce"})
@@ -131,7 +131,7 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
     for name in [name for name in call if name in _CONVERTED]:
         if name in _KEYWORDS:
             call[name[:-1]] = call.pop(name)
-        elif name == "needs" and op != "task_add":
+        elif name == "needs" and op not in ("task_add", "task_spawn"):
             continue  # a filter takes one capability
         elif name in _LIST_ARGUMENTS:
             items = [call[name]] if _is_one_item(name, call[name]) else call[name]

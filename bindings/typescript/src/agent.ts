@@ -246,7 +246,7 @@ export class Agent extends Client {
   /**
    * Runs `work` on tasks as nextTask() does, up to `workers` at once, and returns a count of each
    * outcome. Exceptions go to onError. It outlasts outages, and stops on SIGINT or SIGTERM.
-   * Throws HeldBack if `wait` ends while a rate, a pause or throttling holds back its tasks.
+   * Throws HeldBack if `wait` ends while a limit, a pause or a budget holds back its tasks.
    */
   async work<Body = Json>(
     work: (task: Task<Body>) => Input | void | Promise<Input | void>,
@@ -299,8 +299,16 @@ export class Agent extends Client {
    */
   async sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
     if (this.texts.has(key)) throw new Rejected(`the shared text '${key}' is already open`);
-    const { connection, membership, calls, openWrites, texts } = this;
-    const owner = { connection, membership, calls, openWrites, texts, warn: this.warn.bind(this) };
+    const { connection, membership, calls, openWrites, texts, fence } = this;
+    const owner = {
+      connection,
+      membership,
+      calls,
+      openWrites,
+      texts,
+      fence,
+      warn: this.warn.bind(this),
+    };
     const text = new SharedText(key, owner, options);
     this.texts.set(key, text);
     try {
@@ -464,12 +472,14 @@ export class Agent extends Client {
   private async attempt<Body, T extends Input | void>(
     lease: TaskLease,
     work: (task: Task<Body>) => T | Promise<T>,
-    options: Omit<AttemptOptions, "closed" | "report">,
+    options: Omit<AttemptOptions, "closed" | "report" | "place">,
   ): Promise<Ending<T>> {
-    const [{ grant }, { closed, report }] = [lease, this.connection];
+    const [{ grant }, { closed, report, place }] = [lease, this.connection];
     if (grant.task.deadline_ms) void lease.enforceDeadline(grant.task.deadline_ms);
     this.openTasks.set(grant.pattern, lease);
-    const ending = await new Attempt(this, grant, lease, { closed, report, ...options }).run(work);
+    const ending = await new Attempt(this, grant, lease, { closed, report, place, ...options }).run(
+      work,
+    );
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);
     // After close(), it may still have to be reported.
     if (!closed.aborted) this.holdings.forget("claim", grant.pattern, grant.token);

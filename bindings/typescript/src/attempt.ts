@@ -1,5 +1,6 @@
 // One attempt at a task, following the life cycle in docs/features/workers.md.
 
+import type { Agent } from "./agent.js";
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Lease, refuseCheckpoint, type Task } from "./claims.js";
 import {
@@ -12,10 +13,11 @@ import {
   Timeout,
   WaggleError,
 } from "./errors.js";
-import type { Operations } from "./generated/operations.js";
+import { type Fence, withFence } from "./fence.js";
 import type { Replies } from "./generated/types.js";
 import { maskSecrets } from "./secret_masking.js";
 import type { Supervisor } from "./supervisor.js";
+import { WorkCalls } from "./task_calls.js";
 import { type Input, keyedValues, valueOf } from "./values.js";
 
 export type Outcome =
@@ -34,16 +36,19 @@ export interface AttemptOptions {
   report: (error: unknown) => void;
   /** Aborted when the agent has been closed. */
   closed: AbortSignal;
+  /** That of the agent's connection. */
+  place: string;
 }
 
 const STORED_LENGTH = 4096; // the server shortens a failure further, to its limits in bytes
 const BRIEF_LENGTH = 200;
 const CAUSES_MAX = 4;
-const NOT_HELD = ["stale_token", "closed", "claimed"];
+const REPORTED: unknown[] = ["done", "failed", "throttled"];
 const STOP_OUTCOMES = { cancelled: "cancelled", deadline: "timed out", lost: "lost" } as const;
 
-function claimHasEnded(error: unknown): error is WaggleError {
-  return error instanceof WaggleError && ["stale_token", "closed"].includes(error.reason ?? "");
+/** The coordinator says in its refusal of a report how the attempt has ended. */
+function endedAs(refusal: unknown): Outcome | undefined {
+  return refusal instanceof WaggleError ? (refusal.reply.attempt_end as Outcome) : undefined;
 }
 
 /** The work can throw anything, including values that String() refuses. */
@@ -62,10 +67,8 @@ function describe(error: unknown): { why: string; output: string } {
 }
 
 export class Attempt {
-  private inDoubt = false; // a report may have been committed although no answer came
-
   constructor(
-    private readonly agent: Operations,
+    private readonly agent: Agent,
     private readonly grant: Replies["task_claim"],
     private readonly lease: Lease,
     private readonly options: AttemptOptions,
@@ -78,16 +81,26 @@ export class Attempt {
     const { cancelled, supervisor } = this.options;
     const interrupted = supervisor?.working;
     const scope = new Scope(this.lease.lost, cancelled, interrupted);
+    const fence = {
+      place: this.options.place,
+      attempt: `${this.grant.task_id}@${this.grant.token}`,
+    } as Fence;
+    const calls = new WorkCalls(this.agent, this.grant, scope);
     let task: Task<Body> | undefined;
     try {
-      const prepared = await this.taskFor<Body>(scope);
+      const prepared = await this.taskFor<Body>(scope, fence, calls);
       await abortable(this.lease.confirmed, scope);
       scope.throwIfAborted();
       task = prepared;
-      const running = Promise.resolve(work(task));
+      const running = Promise.resolve(withFence(fence, () => work(prepared)));
       const result =
         supervisor?.watch(running, task.id, scope, this.grant.task.deadline_ms) ?? running;
-      return await this.complete(await result, task);
+      const returned = await result;
+      const unanswered = calls.settled();
+      if (unanswered) await unanswered;
+      const ending = await this.complete(returned, task);
+      if (ending.outcome === "done") fence.attempt = undefined;
+      return ending;
     } catch (error) {
       const retry = !(error instanceof PermanentFailure);
       const excused = task
@@ -105,7 +118,7 @@ export class Attempt {
     }
   }
 
-  private async taskFor<Body>(scope: Scope): Promise<Task<Body>> {
+  private async taskFor<Body>(scope: Scope, fence: Fence, calls: WorkCalls): Promise<Task<Body>> {
     const { task_id: id, pattern, token, task } = this.grant;
     const results: Task["results"] = { ...this.grant.results };
     const resultsOmitted: string[] = [];
@@ -122,7 +135,8 @@ export class Attempt {
       }
     }
     const checkpoint = valueOf(this.grant.checkpoint ?? {});
-    const { title, traceparent } = task;
+    const { title, parent, traceparent } = task;
+    const { agent } = this;
     const body = task.body as Body;
     return {
       pattern,
@@ -136,7 +150,17 @@ export class Attempt {
       get signal() {
         return scope.signal;
       },
+      get agent() {
+        return new Proxy(agent, {
+          get: (target, name, handle) =>
+            name === "fence" ? fence : Reflect.get(target, name, handle),
+        });
+      },
+      spawn: (...args) => calls.spawn(...args),
+      charge: (amount) => calls.charge(amount),
+      step: (...args) => calls.step(...args),
       id,
+      parent,
       title,
       body,
       results,
@@ -158,29 +182,26 @@ export class Attempt {
     const { task_id: id, token } = this.grant;
     try {
       const writes = keyedValues(task.writes);
-      const report = { token, result: result ?? undefined, ...(writes.length > 0 && { writes }) };
+      const report = {
+        token,
+        final: true,
+        result: result ?? undefined,
+        ...(writes.length > 0 && { writes }),
+      };
       const reported = this.persist((signal) => this.agent.taskDone(id, { signal, ...report }));
       if (writes.length === 0) this.options.completing?.();
       await reported;
       return { outcome: "done", result };
     } catch (error) {
       if (isTemporary(error)) return { outcome: "unknown", error };
-      if (claimHasEnded(error)) {
-        if (await this.wasReported()) return { outcome: "done", result };
-        return { outcome: await this.release(error), error };
-      }
-      // A report that is too large, or was never queued, would be refused again.
-      const invalid =
-        error instanceof Rejected && (error.reason === "too_large" || !("seq" in error.reply));
-      return { outcome: await this.fail(error, !invalid, task.retryAfter), error };
+      const outcome = endedAs(error);
+      if (outcome === "done") return { outcome, result }; // the answer to an earlier try was lost
+      return { outcome: await (outcome ? this.end(outcome) : this.fail(error, false)), error };
     }
   }
 
-  private async wasReported(): Promise<boolean> {
-    if (!this.inDoubt) return false;
-    const id = this.grant.task_id;
-    const shown = await this.persist((signal) => this.agent.taskShow(id, { signal })).catch(ignore);
-    return shown?.reported_under === this.grant.token;
+  private end(outcome: Outcome): Outcome | Promise<Outcome> {
+    return REPORTED.includes(outcome) ? outcome : this.release(outcome);
   }
 
   /** If the report is refused as invalid, it gives up as little of it as it must. */
@@ -200,11 +221,20 @@ export class Attempt {
       for (;;) {
         try {
           await this.persist((signal) =>
-            this.agent.taskFail(id, { token, retry, ...text, throttled, retry_after, signal }),
+            this.agent.taskFail(id, {
+              token,
+              final: true,
+              retry,
+              ...text,
+              throttled,
+              retry_after,
+              signal,
+            }),
           );
           return outcome;
         } catch (refusal) {
-          if (!(refusal instanceof Rejected) || fallbackDelays.length === 0) throw refusal;
+          if (!(refusal instanceof Rejected) || endedAs(refusal) || fallbackDelays.length === 0)
+            throw refusal;
           retry_after = fallbackDelays.shift();
           if (!("output" in text)) continue;
           const reason = refusal.message.slice(0, BRIEF_LENGTH);
@@ -214,26 +244,25 @@ export class Attempt {
       }
     } catch (refusal) {
       if (isTemporary(refusal)) return "unknown";
-      if (refusal instanceof Denied && !NOT_HELD.includes(refusal.reason ?? "")) {
+      if (refusal instanceof Denied && !endedAs(refusal)) {
         this.options.supervisor?.giveUp(refusal);
         await this.release();
         return "unknown";
       }
-      return (await this.wasReported()) ? outcome : this.release(refusal);
+      return this.end(endedAs(refusal) ?? "lost");
     }
   }
 
   /** Also frees the group place of a cancelled task. */
-  private async release(refusal?: unknown): Promise<Outcome> {
+  private async release(ended?: Outcome): Promise<Outcome> {
     const own = await this.lease.ownReport;
     if (own) return own;
-    const refusedAs = claimHasEnded(refusal) && refusal.reason === "closed" ? "cancelled" : "lost";
-    const cause = this.lease.cause ?? (refusal ? refusedAs : undefined);
+    const outcome = ended ?? (this.lease.cause && STOP_OUTCOMES[this.lease.cause]);
     const { pattern, token } = this.grant;
     const signal = this.options.supervisor?.reportLimit();
     const released = this.agent.claimRelease(pattern, { token, signal }).catch(ignore);
-    if (cause !== "lost") await released; // otherwise the server may well be away
-    if (cause) return STOP_OUTCOMES[cause];
+    if (outcome !== "lost") await released; // otherwise the server may well be away
+    if (outcome) return outcome;
     return (await released) ? "given back" : "unknown";
   }
 
@@ -249,7 +278,6 @@ export class Attempt {
         if (limit?.aborted) throw new Timeout("the worker stopped before its report was answered");
         const patient = performance.now() < until || supervisor?.working.signal.aborted === false;
         if (!isTemporary(error) || closed.aborted || !patient) throw error;
-        this.inDoubt ||= error instanceof Timeout;
       }
       await backOff(failures, closed);
     }

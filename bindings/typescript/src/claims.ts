@@ -1,5 +1,6 @@
 // What the functions of hold() and nextTask() work on.
 
+import type { Agent } from "./agent.js";
 import type { Outcome } from "./attempt.js";
 import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { Denied, isTemporary, WaggleError } from "./errors.js";
@@ -8,6 +9,7 @@ import type { DependencyOutcome, GrantReply } from "./generated/types.js";
 import type { Json } from "./json.js";
 import type { MemberCalls } from "./member_calls.js";
 import type { Session } from "./membership.js";
+import type { TaskCalls } from "./task_calls.js";
 import type { Duration, Input, Value } from "./values.js";
 
 export interface Claim {
@@ -20,8 +22,12 @@ export interface Claim {
   readonly signal: AbortSignal;
 }
 
-export interface Task<Body = Json> extends Claim {
+export interface Task<Body = Json> extends Claim, TaskCalls {
   readonly id: string;
+  /** The task that spawned it. */
+  readonly parent: string | undefined;
+  /** The worker's agent, with its writes fenced by this task wherever they are made. */
+  readonly agent: Agent;
   readonly title: string;
   readonly body: Body;
   /** The results of the tasks that it waited for, by id. */

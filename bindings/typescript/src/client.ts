@@ -5,6 +5,7 @@ import { ClientCalls } from "./client_calls.js";
 import { type ClientOptions, Connection } from "./connection.js";
 import { Closed, Conflict, NotFound, Rejected, Stale, Timeout } from "./errors.js";
 import { Feed } from "./feed.js";
+import { currentFence, type Fence, unfenced } from "./fence.js";
 import { type CallOptions, OPERATIONS, Operations } from "./generated/operations.js";
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
@@ -89,16 +90,9 @@ export class Client extends Operations {
     if ("0" in others)
       throw new Rejected(`${name} expected an object of options, not text or a list`);
     this.connection.closed.throwIfAborted();
-    const result = this.privacyGuard.run(name, others as object, signal, (stop) => {
-      stop?.throwIfAborted();
-      return this.withBasis(name, others, (basis) => {
-        const run = (encoded: JsonObject | Promise<JsonObject>) =>
-          this.runInOrder(name, encoded, { signal: stop, basis });
-        return name === "put"
-          ? this.uploads.put(others as object as Arguments["put"], stop, run)
-          : run(encodeArguments(others, OPERATIONS[name].durations));
-      });
-    }) as Promise<Replies[Name]>;
+    if (!OPERATIONS[name].reads) Object.assign(others, this.attemptArgument());
+    // What the call sets off, such as a rejoin, is not part of the caller's task.
+    const result = unfenced(() => this.startCall(name, others, signal)) as Promise<Replies[Name]>;
     this.calls.claims?.noteCall(name, others as JsonObject, result);
     if (OPERATIONS[name].reads || ACQUIRING.has(name) || name === "sync") return await result;
     return await this.openWrites.track(writeName(name, others), result);
@@ -142,6 +136,7 @@ export class Client extends Operations {
     source: ByteSource,
     { signal, ...options }: PutStreamOptions = {},
   ): Promise<Replies["put"]> {
+    Object.assign(options, this.attemptArgument());
     options.token ??= options.ephemeral ? undefined : this.calls.claims?.tokenFor(key);
     const result = this.withBasis("put", { ...options, key }, (basis) =>
       this.uploads.put({ ...options, key, value: source }, signal, async (encoded) =>
@@ -254,6 +249,29 @@ export class Client extends Operations {
   /** Calls close() at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** The handle `task.agent` replaces this. */
+  protected get fence(): Fence | undefined {
+    return currentFence(this.connection.place);
+  }
+
+  private attemptArgument(): { attempt: string } | undefined {
+    const attempt = this.fence?.attempt;
+    return attempt ? { attempt } : undefined;
+  }
+
+  private startCall(name: OperationName, args: object, signal?: AbortSignal): Promise<JsonObject> {
+    return this.privacyGuard.run(name, args, signal, (stop) => {
+      stop?.throwIfAborted();
+      return this.withBasis(name, args, (basis) => {
+        const run = (encoded: JsonObject | Promise<JsonObject>) =>
+          this.runInOrder(name, encoded, { signal: stop, basis });
+        return name === "put"
+          ? this.uploads.put(args as Arguments["put"], stop, run)
+          : run(encodeArguments(args, OPERATIONS[name].durations));
+      });
+    });
   }
 
   private withBasis(

@@ -45,7 +45,7 @@ export class Denied extends WaggleError {
 
 /** Throw it from the work on a task to fail the task without a retry. */
 export class PermanentFailure extends Error {
-  override readonly name = "PermanentFailure";
+  override readonly name: string = "PermanentFailure";
 }
 
 /**
@@ -118,6 +118,11 @@ export class RoundFailed extends WaggleError {
   get outcome(): string {
     return String(this.reply.outcome);
   }
+}
+
+/** A step with `once` has begun before, and has stored no result. */
+export class MayHaveHappened extends PermanentFailure {
+  override readonly name = "MayHaveHappened";
 }
 
 const TYPES = new Map<unknown, new (text: string, reply: JsonObject) => WaggleError>([

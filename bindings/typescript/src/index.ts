@@ -24,6 +24,7 @@ export type { ClientOptions } from "./connection.js";
 export {
   Conflict,
   Denied,
+  MayHaveHappened,
   NotFound,
   Overloaded,
   PermanentFailure,
@@ -38,12 +39,14 @@ export {
 } from "./errors.js";
 export type { AgentEvent } from "./events.js";
 export type { Feed } from "./feed.js";
+export { unfenced } from "./fence.js";
 export type { CallOptions } from "./generated/operations.js";
 export * from "./generated/types.js";
 export type { Json, JsonObject } from "./json.js";
 export type { CopiedRecord, LocalCopy, LocalCopyOptions } from "./local_copy.js";
 export type { Offer, Offers, StateRequest } from "./offers.js";
 export type { SharedText, SharedTextOptions } from "./shared_text.js";
+export type { SpawnOptions } from "./task_calls.js";
 export type { ByteSource } from "./uploads.js";
 export { type Duration, type Input, type Value, valueOf } from "./values.js";
 export type { Ballot, ProposalHandler } from "./voter.js";

@@ -9,6 +9,7 @@ import { backOff, ignore, pause } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import { parseCursor, type Position } from "./cursors.js";
 import { Conflict, isTemporary, Rejected, Timeout, type WaggleError } from "./errors.js";
+import type { Fence } from "./fence.js";
 import { type JsonObject, wellFormed } from "./json.js";
 import { LocalCopy } from "./local_copy.js";
 import type { MemberCalls } from "./member_calls.js";
@@ -35,6 +36,8 @@ interface TextOwner {
   membership: Membership;
   calls: MemberCalls;
   openWrites: OpenWrites;
+  /** Of the task whose work has opened the text. */
+  fence: Fence | undefined;
   warn(error: Error): void;
   /** The agent's open texts, by key. */
   texts: Map<string, SharedText>;
@@ -183,7 +186,10 @@ export class SharedText {
     const as_of = `${this.base.epoch}@${this.base.revision}`;
     const args = { key: this.key, ...position, as_of, metadata: { edit: tag } };
     try {
-      const write = this.owner.calls.run(op, args, { until: author.ended });
+      const attempt = this.owner.fence?.attempt;
+      const write = this.owner.calls.run(op, attempt ? { ...args, attempt } : args, {
+        until: author.ended,
+      });
       const { revision } = await this.owner.openWrites.track(this.key, write);
       this.confirmed = Math.max(this.confirmed, Number(revision));
       this.draft.settle(step, "applied");

@@ -163,7 +163,9 @@ Response RequestJournal::repeat_last_write(Request request) {
   }
   write_from(writer_.process, last_write_, true);
   executor_.client().write_under(FenceToken(request.arguments.natural("token")));
+  const TaskAttempt outer = executor_.client().work_for(request.attempt.value_or(TaskAttempt()));
   Result<Reply> reply = executor_.run_command(request);
+  executor_.client().work_for(outer);
   return reply ? as_replay(reply_response(*std::move(reply))) : error_response(reply.error());
 }
 

@@ -163,6 +163,13 @@ TaskFailure: A failed attempt at a task
   output? string: The end of the work's output; only the last failure has it
   throttled? boolean: True if the worker was throttled, which used no attempt
   repeats? integer: Number of throttled attempts just before it
+  token? integer: Fencing token of the attempt
+  started_at? integer: When it started, in Unix milliseconds
+  lost? boolean: True if its claim expired or its worker was lost
+
+TaskStep: A step that an attempt has stored
+  result? any: What it returned
+  started? string: Without a result: the id of a run that must not be repeated
 
 TaskRecord: A task as it is stored
   title string: Short description
@@ -170,6 +177,7 @@ TaskRecord: A task as it is stored
   needs? string[]: Capabilities that a worker must have
   priority? integer: Higher runs first; omitted if 0
   after? string[]: Tasks that must finish first
+  after_tree? string[]: Tasks that must finish first with all their descendants
   always? boolean: True if it also runs when those are dead, cancelled or blocked
   retries integer: Maximum number of retries
   backoff_ms integer: Delay before the first retry
@@ -180,26 +188,36 @@ TaskRecord: A task as it is stored
   concurrency? integer: Number of the group's tasks that may run at once; 10000 if it gave only a rate
   rate? string: Most starts in the group per time, such as `60/m`; stated, or kept from its group
   traceparent? string: W3C trace context of whoever added it
+  parent? string: The task that spawned it
+  fair? string: The customer, whose tasks take turns with those of others
+  budget? number: What it may spend together with its descendants
   by string: Agent that added it
   added_at integer: When it was added, in Unix milliseconds
   added integer: Revision at which it was added
   state 'open'|'done'|'dead'|'cancelled': Its state
   attempts? integer: Number of attempts that failed or lost their worker
   failures? TaskFailure[]: The last five failures
-  stops? TaskFailure[]: The last five runs cancelled, given back or lost without a failure
+  stops? TaskFailure[]: The last five runs cancelled, given back, handed over or lost without a failure
   reported_under? integer: Fencing token of the last report that it is done or failed
   retry_at? integer: Earliest time of the next attempt, in Unix milliseconds
   retry_after_ms? integer: Delay that the last failure asked for
   ended_at? integer: When it ended, in Unix milliseconds
   ended_by? string: Agent that ended it
   result? any: The reported result
+  started_at? integer: When the attempt that completed it started, in Unix milliseconds
+  steps? {TaskStep}: Its stored steps by name, until it is done or cancelled
+  cost? number: What it has spent itself
+  charges? {integer}: The last `number` of a charge, by the token of the attempt
+  tree_cancelled? boolean: True if its descendants were cancelled after it was done
+  deleted_tasks? integer: Number of its descendants that are no longer kept
+  deleted_cost? number: What those have spent
 
 TaskInfo: A task and its holder
   @reply result task_show
   id string: Task id
   version integer: Version of its record
   stage? TaskStage: Its place in the queue
-  held_back? 'paused'|'throttled': Why its group does not let this ready task start
+  held_back? 'paused'|'throttled'|'over_budget': Why this ready task does not start
   ...ClaimHolder?
   ...TaskRecord
 
@@ -241,6 +259,7 @@ TaskCountsReply: The number of tasks in each stage
   held integer: Claimed by a worker
   later integer: Waiting for a retry or a start time
   dead integer: Out of retries
+  restricted? boolean: True if there may be tasks that the caller may not read
 
 TaskCancelAllReply: The tasks that were cancelled
   @reply result task_cancel_all
@@ -260,6 +279,7 @@ TaskResult: A task that has ended, or that cannot start
   result? any: The reported result
   why? string: The last failure of a dead task
   blocked_by? string: The dead task that it waits for; `(hidden)` if the caller may not read it
+  spent? number: With `tree`: what it has spent together with its descendants
 
 TaskWaitReply: The results of tasks. After a timeout, `pending` names those that are still open
   @reply tasks task_wait
@@ -267,10 +287,17 @@ TaskWaitReply: The results of tasks. After a timeout, `pending` names those that
   all_done boolean: Whether every task is done
 
 TaskWriteReply: The result of adding or changing a task
-  @reply settled task_add task_done task_fail task_retry task_change task_cancel
+  @reply settled task_add task_done task_fail task_retry task_change task_cancel task_charge task_budget task_set_step
   ...WriteReply
   id@client string: Task id
   task_id?@agent string: Task id; JSON lines have it in `queued`
+  attempt_end? 'done'|'failed'|'throttled'|'cancelled'|'timed out'|'lost'|'given back': If a `final` report is refused: how the attempt has ended instead
+
+TaskSpawnReply: The result of spawning a task. `changed` is false if the child was there already
+  @reply settled task_spawn
+  ...WriteReply
+  id@client string: The child's id
+  task_id string: The child's id
 
 KeyWrite: A value that a proposal or a completed task writes
   key string: Key name

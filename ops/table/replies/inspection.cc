@@ -36,7 +36,7 @@ Thing: Something that a finding is about
   type 'task'|'agent'|'claim'|'key'|'mailbox'|'conflict'|'proposal'|'round'|'capability': What it is
   name string: Its id, key or pattern
 
-FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'starved_task'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait'|'limit_reached'|'stalled_holder'|'refused_requests'|'failing_task'|'delayed_task'|'missing_reply'|'standstill'|'failing_rounds'|'unapplied_proposal'|'paused_group': Why something is blocked
+FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'starved_task'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait'|'limit_reached'|'stalled_holder'|'refused_requests'|'failing_task'|'delayed_task'|'missing_reply'|'standstill'|'failing_rounds'|'unapplied_proposal'|'paused_group'|'used_budget': Why something is blocked
 
 Finding: Something that is blocked
   cause FindingCause: Why it is blocked
@@ -116,12 +116,15 @@ TaskItem: A task on a page
   id string: Task id
   title string: Short description
   state TaskStage: Its place in the queue
-  held_back? 'paused'|'throttled': Why its group does not let this ready task start
+  held_back? 'paused'|'throttled'|'over_budget': Why this ready task does not start
   added_at? integer: When it was added, in Unix milliseconds
   priority? integer: Higher runs first; omitted if 0
   attempts? integer: Number of attempts that failed or lost their worker
   holder? string: Who holds it
   agent? string: Agent id of the holder
+  group? string: Its group
+  parent? string: The task that spawned it
+  why? string: The beginning of its last failure, unless it is done
 
 TaskPageReply: A page of tasks
   @reply result task_page
@@ -131,14 +134,15 @@ TaskPageReply: A page of tasks
 TaskLinksReply: The dependencies of a task
   @reply result task_links
   stage TaskStage: Its place in the queue
-  held_back? 'paused'|'throttled': Why its group does not let this ready task start
+  held_back? 'paused'|'throttled'|'over_budget': Why this ready task does not start
   after TaskItem[]: Tasks that must finish first
   dependents TaskItem[]: The first unfinished tasks that wait for it
   dependent_count integer: Number of those tasks
+  tree_open boolean: True if it has descendants that can be cancelled, or its tree is awaited
 
 TaskAttempt: An attempt at a task
   worker string: Who made it
-  outcome 'held'|'failed'|'done'|'cancelled'|'given back'|'lost': How it ended; `held` while it runs
+  outcome 'held'|'failed'|'done'|'cancelled'|'given back'|'handed over'|'lost': How it ended; `held` while it runs
   why? string: Why it failed
   output? string: The end of the work's output; only the last failure has it
   started_ms? integer: When it started, in Unix milliseconds
@@ -147,6 +151,24 @@ TaskAttempt: An attempt at a task
 TaskAttemptsReply: The latest attempts at a task
   @reply result task_attempts
   items TaskAttempt[]: The attempts
+
+TreeTask: A task in a tree
+  ...TaskItem
+  depth integer: Levels below the task that was named
+  runs TaskAttempt[]: Its latest attempts, without their output
+  cost number: What it has spent itself
+  spent number: What it has spent together with its descendants
+  budget? number: The limit for `spent`
+  tasks integer: Number of its descendants, plus one
+  ended_at? integer: When it ended, in Unix milliseconds
+  tree_cancelled? boolean: True if its descendants were cancelled after it was done
+  deleted_tasks? integer: Number of its descendants that are counted, but no longer kept
+  has_result? boolean: True if it has reported a result
+  result? any: That result, with `results`
+
+TaskTreeReply: A task and its descendants
+  @reply result task_tree
+  tasks TreeTask[]: Each task is followed by its descendants, oldest first
 
 ClaimItem: A held claim on a page
   pattern string: The claimed pattern or region

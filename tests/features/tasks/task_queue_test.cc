@@ -113,7 +113,11 @@ BOOST_AUTO_TEST_CASE(what_was_given_back_for_a_time_waits_for_it) {
   BOOST_TEST((queue.next_wake() == Instant{500}));
   BOOST_TEST((!queue.next_in_line(Instant{499})));
   // Also where nobody can be served then, its time is over: else the clock would stand there.
-  TaskQueue late = queue;
+  Queue late;
+  late.put("a");
+  BOOST_TEST(late.take() == "a");
+  late.give_back("a", Instant{500});
+  (void)late.line().wait(waiting(1));
   late.promote(Instant{500});
   BOOST_TEST((late.next_wake() > Instant{500}));
   const auto served = queue.next_in_line(Instant{500});

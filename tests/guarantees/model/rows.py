@@ -22,7 +22,7 @@ NEVER_DRAWN = {
     "Tasks have their own model, from which model_tasks_test.py draws":
         "task_add task_claim task_done task_fail task_list task_show task_retry task_retry_all "
         "task_cancel task_change task_pause task_resume task_groups task_limit task_counts "
-        "task_cancel_all",
+        "task_cancel_all task_spawn task_charge task_budget task_set_step task_tree",
     "The model has no time; the simulator checks schedules":
         "schedule_add schedule_remove schedule_pause schedule_resume schedule_run",
     "When it returns depends on timing; tests/cli checks it":

@@ -326,6 +326,12 @@ def tasks(name):
         call("task_list", all=True),
         call("task_list", stage=["done", "later"], order="newest", bodies=False),
         call("task_page"),
+        boss("task_add", title="plan", task_id="t4", budget=1, fair="acme"),
+        call("task_spawn", "Rejected", parent="t4", title="child", name="0"),
+        call("task_charge", task_id="t4", amount=0.25),
+        call("task_budget", task_id="t4", amount=0.5),
+        call("task_set_step", task_id="t4", name="plan", result=[1]),
+        call("task_tree", task_id="t4"),
     ]
 
 

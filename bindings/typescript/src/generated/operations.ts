@@ -91,6 +91,11 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   task_groups: { reads: true, durations: [], fields: ["groups"], receives: false, holds: [] },
   task_cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
   task_cancel_all: { reads: false, durations: [], fields: ["cancelled"], receives: false, holds: [] },
+  task_spawn: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id", "task_id"], receives: false, holds: [] },
+  task_charge: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
+  task_budget: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
+  task_set_step: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
+  task_tree: { reads: true, durations: [], fields: ["tasks"], receives: false, holds: [] },
   message_send: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed", "message_id"], receives: false, holds: [] },
   message_receive: { reads: true, durations: ["wait"], fields: ["messages", "more", "unread"], receives: false, holds: [] },
   message_ack: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
@@ -130,7 +135,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   conflict_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
   task_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
   task_counts: { reads: true, durations: [], fields: ["waits", "ready", "held", "later", "dead"], receives: false, holds: [] },
-  task_links: { reads: true, durations: [], fields: ["stage", "after", "dependents", "dependent_count"], receives: false, holds: [] },
+  task_links: { reads: true, durations: [], fields: ["stage", "after", "dependents", "dependent_count", "tree_open"], receives: false, holds: [] },
   task_attempts: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
   claim_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
   proposal_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
@@ -706,7 +711,7 @@ export abstract class Operations {
     return this.call("task_groups", { ...options });
   }
 
-  /** Cancel an open or dead task. */
+  /** Cancel a task and all its descendants. */
   taskCancel(
     taskId: Arguments["task_cancel"]["task_id"],
     options?: Options<"task_cancel", "task_id">,
@@ -719,6 +724,51 @@ export abstract class Operations {
     options?: Options<"task_cancel_all">,
   ): Promise<Replies["task_cancel_all"]> {
     return this.call("task_cancel_all", { ...options });
+  }
+
+  /** Add a child to a running task, unless it has one of that name. */
+  taskSpawn(
+    parent: Arguments["task_spawn"]["parent"],
+    title: Arguments["task_spawn"]["title"],
+    name: Arguments["task_spawn"]["name"],
+    options?: Options<"task_spawn", "parent" | "title" | "name">,
+  ): Promise<Replies["task_spawn"]> {
+    return this.call("task_spawn", { ...options, parent, title, name });
+  }
+
+  /** Add to what a task has spent. */
+  taskCharge(
+    taskId: Arguments["task_charge"]["task_id"],
+    amount: Arguments["task_charge"]["amount"],
+    options?: Options<"task_charge", "task_id" | "amount">,
+  ): Promise<Replies["task_charge"]> {
+    return this.call("task_charge", { ...options, task_id: taskId, amount });
+  }
+
+  /** Set the budget of a task and its descendants. */
+  taskBudget(
+    taskId: Arguments["task_budget"]["task_id"],
+    amount: Arguments["task_budget"]["amount"],
+    options?: Options<"task_budget", "task_id" | "amount">,
+  ): Promise<Replies["task_budget"]> {
+    return this.call("task_budget", { ...options, task_id: taskId, amount });
+  }
+
+  /** Store the result of a task's step, or forget the step. */
+  taskSetStep(
+    taskId: Arguments["task_set_step"]["task_id"],
+    name: Arguments["task_set_step"]["name"],
+    options?: Options<"task_set_step", "task_id" | "name">,
+  ): Promise<Replies["task_set_step"]> {
+    return this.call("task_set_step", { ...options, task_id: taskId, name });
+  }
+
+  /** Show a task and its descendants, with their attempts and costs. */
+  taskTree(
+    taskId: Arguments["task_tree"]["task_id"],
+    options?: Options<"task_tree", "task_id">,
+  ): Promise<Replies["task_tree"]> {
+    return this.call("task_tree", { ...options, task_id: taskId });
   }
 
   /** Send a message to one agent, or to several. */

@@ -928,6 +928,12 @@ export type Arguments = {
     rate?: string;
     /** Start no attempt later than this from now */
     expires?: Duration;
+    /** Tasks that must finish first with all their descendants */
+    after_tree?: readonly string[];
+    /** Start none of its tree once that has spent this much */
+    budget?: number | bigint | `${number}`;
+    /** The customer, whose tasks take turns with those of others */
+    fair?: string;
   };
   task_claim: {
     /** Capabilities of this worker */
@@ -962,6 +968,8 @@ export type Arguments = {
     result?: Input;
     /** Values to write in the same commit */
     writes?: readonly KeyWriteInput[];
+    /** The work is over, so a refusal also ends the attempt */
+    final?: boolean;
   };
   task_fail: {
     /** Task id */
@@ -978,17 +986,21 @@ export type Arguments = {
     output?: string;
     /** Rate limited: use no attempt, and let the group wait */
     throttled?: boolean;
+    /** The work is over, so a refusal also ends the attempt */
+    final?: boolean;
   };
   task_wait: {
     /** One or more task ids */
     task_id: string | readonly string[];
     /** How long to wait */
     wait?: Duration;
+    /** Also wait for all their descendants */
+    tree?: boolean;
   };
   task_list: {
     /** Include done and cancelled tasks */
     all?: boolean;
-    /** Only these: waits, ready, held, later, dead, done, cancelled; open, active, ended; paused, throttled */
+    /** Only these: waits, ready, held, later, dead, done, cancelled; open, active, ended; paused, throttled, over_budget */
     stage?: string | readonly string[];
     /** Without bodies, the JSON has no `body`, `result` or `output` */
     bodies?: boolean;
@@ -1084,7 +1096,7 @@ export type Arguments = {
   task_cancel_all: {
     /** Cancel all open and dead tasks */
     all?: boolean;
-    /** Only these: waits, ready, held, later, dead; open; paused, throttled */
+    /** Only these: waits, ready, held, later, dead; open; paused, throttled, over_budget */
     stage?: string | readonly string[];
     /** Only tasks whose ids match */
     of?: string;
@@ -1104,6 +1116,88 @@ export type Arguments = {
     limit?: number | bigint;
     /** Also cancel all tasks that cannot run without it */
     dependents?: boolean;
+  };
+  task_spawn: {
+    /** The running task */
+    parent: string;
+    /** Short description */
+    title: string;
+    /** Names the child among those of its parent */
+    name: string;
+    /** Details, as JSON or text */
+    body?: Input;
+    /** Capabilities that a worker must have */
+    needs?: readonly string[];
+    /** Higher runs first; -1000 to 1000 [0] */
+    priority?: number | bigint;
+    /** Tasks that must finish first */
+    after?: readonly string[];
+    /** Also run if those tasks are dead, cancelled or blocked */
+    always?: boolean;
+    /** Maximum number of retries [3] */
+    retries?: number | bigint;
+    /** Delay before the first retry; doubles each time [1s] */
+    backoff?: Duration;
+    /** An attempt fails after this time */
+    deadline?: Duration;
+    /** Earliest start: a delay or a timestamp */
+    not_before?: string | number | Date;
+    /** Group that shares a concurrency or rate limit */
+    group?: string;
+    /** Tasks of the group that run at once */
+    concurrency?: number | bigint;
+    /** W3C trace context for the worker */
+    traceparent?: string;
+    /** Annotations to store with the value */
+    metadata?: { [name: string]: string };
+    /** Most starts in the group per time, such as 60/m */
+    rate?: string;
+    /** Start no attempt later than this from now */
+    expires?: Duration;
+    /** Tasks that must finish first with all their descendants */
+    after_tree?: readonly string[];
+    /** Start none of its tree once that has spent this much */
+    budget?: number | bigint | `${number}`;
+    /** Fencing token of the claim */
+    token?: number | bigint;
+  };
+  task_charge: {
+    /** Task id */
+    task_id: string;
+    /** An exact decimal */
+    amount: number | bigint | `${number}`;
+    /** Fencing token of the claim */
+    token?: number | bigint;
+    /** Counts the attempt's charges; one that does not rise is ignored */
+    number?: number | bigint;
+  };
+  task_budget: {
+    /** Task id */
+    task_id: string;
+    /** The new total */
+    amount: number | bigint | `${number}`;
+  };
+  task_set_step: {
+    /** Task id */
+    task_id: string;
+    /** Name of the step */
+    name: string;
+    /** Its result, as JSON or text [null] */
+    result?: Input;
+    /** Store only that a run with this unique id begins; a conflict if another has */
+    started?: string;
+    /** Remove the step, so that it runs again */
+    forget?: boolean;
+    /** Fencing token of the claim */
+    token?: number | bigint;
+  };
+  task_tree: {
+    /** Task id */
+    task_id: string;
+    /** Include their results */
+    results?: boolean;
+    /** Only the first N tasks */
+    limit?: number | bigint;
   };
   message_send: {
     /** Recipient */
@@ -1646,6 +1740,8 @@ export type Arguments = {
   task_counts: {
     /** Only tasks of this group */
     group?: string;
+    /** Only tasks whose id or title contains this text */
+    search?: string;
   };
   task_links: {
     /** Task id */
@@ -2049,6 +2145,11 @@ export type Replies = {
   task_groups: TaskGroupsReply;
   task_cancel: TaskWriteReply;
   task_cancel_all: TaskCancelAllReply;
+  task_spawn: TaskSpawnReply;
+  task_charge: TaskWriteReply;
+  task_budget: TaskWriteReply;
+  task_set_step: TaskWriteReply;
+  task_tree: TaskTreeReply;
   message_send: SendReply;
   message_receive: MessagesReply;
   message_ack: WriteReply;
@@ -3321,6 +3422,8 @@ export type TaskWriteReply = {
   id: string;
   /** Task id; JSON lines have it in `queued` (agent only) */
   task_id?: string;
+  /** If a `final` report is refused: how the attempt has ended instead */
+  attempt_end?: "done" | "failed" | "throttled" | "cancelled" | "timed out" | "lost" | "given back";
 };
 
 /** A claimed task */
@@ -3385,8 +3488,8 @@ export type TaskInfo = {
   version: number;
   /** Its place in the queue */
   stage?: TaskStage;
-  /** Why its group does not let this ready task start */
-  held_back?: "paused" | "throttled";
+  /** Why this ready task does not start */
+  held_back?: "paused" | "throttled" | "over_budget";
   /** The holding agent */
   holder?: string;
   /** Name that the holder gave for listings */
@@ -3403,6 +3506,8 @@ export type TaskInfo = {
   priority?: number;
   /** Tasks that must finish first */
   after?: string[];
+  /** Tasks that must finish first with all their descendants */
+  after_tree?: string[];
   /** True if it also runs when those are dead, cancelled or blocked */
   always?: boolean;
   /** Maximum number of retries */
@@ -3423,6 +3528,12 @@ export type TaskInfo = {
   rate?: string;
   /** W3C trace context of whoever added it */
   traceparent?: string;
+  /** The task that spawned it */
+  parent?: string;
+  /** The customer, whose tasks take turns with those of others */
+  fair?: string;
+  /** What it may spend together with its descendants */
+  budget?: number;
   /** Agent that added it */
   by: string;
   /** When it was added, in Unix milliseconds */
@@ -3435,7 +3546,7 @@ export type TaskInfo = {
   attempts?: number;
   /** The last five failures */
   failures?: TaskFailure[];
-  /** The last five runs cancelled, given back or lost without a failure */
+  /** The last five runs cancelled, given back, handed over or lost without a failure */
   stops?: TaskFailure[];
   /** Fencing token of the last report that it is done or failed */
   reported_under?: number;
@@ -3449,6 +3560,20 @@ export type TaskInfo = {
   ended_by?: string;
   /** The reported result */
   result?: Json;
+  /** When the attempt that completed it started, in Unix milliseconds */
+  started_at?: number;
+  /** Its stored steps by name, until it is done or cancelled */
+  steps?: { [name: string]: TaskStep };
+  /** What it has spent itself */
+  cost?: number;
+  /** The last `number` of a charge, by the token of the attempt */
+  charges?: { [name: string]: number };
+  /** True if its descendants were cancelled after it was done */
+  tree_cancelled?: boolean;
+  /** Number of its descendants that are no longer kept */
+  deleted_tasks?: number;
+  /** What those have spent */
+  deleted_cost?: number;
 };
 
 /** The dead tasks that are back in the queue */
@@ -3511,6 +3636,54 @@ export type TaskGroupsReply = {
 export type TaskCancelAllReply = {
   /** Their ids, newest first; without dependents that the filters do not match */
   cancelled: string[];
+};
+
+/** The result of spawning a task. `changed` is false if the child was there already */
+export type TaskSpawnReply = {
+  /** Whether the write succeeded */
+  ok: boolean;
+  /** Result code */
+  code: Code;
+  /** How safely the commit is stored */
+  level: Level;
+  /** Revision of the commit; if nothing changed, the latest revision */
+  revision: number;
+  /** Whether the state changed */
+  changed: boolean;
+  /** Detail of the result code */
+  reason?: string;
+  /** Explanation for people */
+  text?: string;
+  /** The key that was written, or that caused the refusal */
+  key?: string;
+  /** Kind of conflict; with `ok`, the write was merged with losses */
+  conflict?: string;
+  /** The current record of the conflicting key */
+  committed?: KeyRecord;
+  /** Id of the parked conflict, such as C12 */
+  parked?: string;
+  /** The value of a refused write, if its writer may have no other copy */
+  returned?: RegisterValue;
+  /** With `seq`, identifies the write across restarts (agent only) */
+  incarnation?: string;
+  /** Sequence number of the write (agent only) */
+  seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
+  /** The child's id */
+  id: string;
+  /** The child's id */
+  task_id: string;
+};
+
+/** A task and its descendants */
+export type TaskTreeReply = {
+  /** Each task is followed by its descendants, oldest first */
+  tasks: TreeTask[];
 };
 
 /** The result of sending a message */
@@ -4037,20 +4210,24 @@ export type TaskCountsReply = {
   later: number;
   /** Out of retries */
   dead: number;
+  /** True if there may be tasks that the caller may not read */
+  restricted?: boolean;
 };
 
 /** The dependencies of a task */
 export type TaskLinksReply = {
   /** Its place in the queue */
   stage: TaskStage;
-  /** Why its group does not let this ready task start */
-  held_back?: "paused" | "throttled";
+  /** Why this ready task does not start */
+  held_back?: "paused" | "throttled" | "over_budget";
   /** Tasks that must finish first */
   after: TaskItem[];
   /** The first unfinished tasks that wait for it */
   dependents: TaskItem[];
   /** Number of those tasks */
   dependent_count: number;
+  /** True if it has descendants that can be cancelled, or its tree is awaited */
+  tree_open: boolean;
 };
 
 /** The latest attempts at a task */
@@ -5255,6 +5432,8 @@ export type TaskRecord = {
   priority?: number;
   /** Tasks that must finish first */
   after?: string[];
+  /** Tasks that must finish first with all their descendants */
+  after_tree?: string[];
   /** True if it also runs when those are dead, cancelled or blocked */
   always?: boolean;
   /** Maximum number of retries */
@@ -5275,6 +5454,12 @@ export type TaskRecord = {
   rate?: string;
   /** W3C trace context of whoever added it */
   traceparent?: string;
+  /** The task that spawned it */
+  parent?: string;
+  /** The customer, whose tasks take turns with those of others */
+  fair?: string;
+  /** What it may spend together with its descendants */
+  budget?: number;
   /** Agent that added it */
   by: string;
   /** When it was added, in Unix milliseconds */
@@ -5287,7 +5472,7 @@ export type TaskRecord = {
   attempts?: number;
   /** The last five failures */
   failures?: TaskFailure[];
-  /** The last five runs cancelled, given back or lost without a failure */
+  /** The last five runs cancelled, given back, handed over or lost without a failure */
   stops?: TaskFailure[];
   /** Fencing token of the last report that it is done or failed */
   reported_under?: number;
@@ -5301,6 +5486,20 @@ export type TaskRecord = {
   ended_by?: string;
   /** The reported result */
   result?: Json;
+  /** When the attempt that completed it started, in Unix milliseconds */
+  started_at?: number;
+  /** Its stored steps by name, until it is done or cancelled */
+  steps?: { [name: string]: TaskStep };
+  /** What it has spent itself */
+  cost?: number;
+  /** The last `number` of a charge, by the token of the attempt */
+  charges?: { [name: string]: number };
+  /** True if its descendants were cancelled after it was done */
+  tree_cancelled?: boolean;
+  /** Number of its descendants that are no longer kept */
+  deleted_tasks?: number;
+  /** What those have spent */
+  deleted_cost?: number;
 };
 
 /** Whether a claim was lost, its task was cancelled, or the task's deadline passed */
@@ -5376,6 +5575,8 @@ export type TaskResult = {
   why?: string;
   /** The dead task that it waits for; `(hidden)` if the caller may not read it */
   blocked_by?: string;
+  /** With `tree`: what it has spent together with its descendants */
+  spent?: number;
 };
 
 /** A task's place in the queue */
@@ -5395,6 +5596,20 @@ export type TaskFailure = {
   throttled?: boolean;
   /** Number of throttled attempts just before it */
   repeats?: number;
+  /** Fencing token of the attempt */
+  token?: number;
+  /** When it started, in Unix milliseconds */
+  started_at?: number;
+  /** True if its claim expired or its worker was lost */
+  lost?: boolean;
+};
+
+/** A step that an attempt has stored */
+export type TaskStep = {
+  /** What it returned */
+  result?: Json;
+  /** Without a result: the id of a run that must not be repeated */
+  started?: string;
 };
 
 /** A process that holds tasks or asks for them */
@@ -5433,6 +5648,56 @@ export type TaskGroup = {
   limited?: boolean;
   /** When its pause or throttling ends, in Unix milliseconds */
   next_start_at?: number;
+};
+
+/** A task in a tree */
+export type TreeTask = {
+  /** Task id */
+  id: string;
+  /** Short description */
+  title: string;
+  /** Its place in the queue */
+  state: TaskStage;
+  /** Why this ready task does not start */
+  held_back?: "paused" | "throttled" | "over_budget";
+  /** When it was added, in Unix milliseconds */
+  added_at?: number;
+  /** Higher runs first; omitted if 0 */
+  priority?: number;
+  /** Number of attempts that failed or lost their worker */
+  attempts?: number;
+  /** Who holds it */
+  holder?: string;
+  /** Agent id of the holder */
+  agent?: string;
+  /** Its group */
+  group?: string;
+  /** The task that spawned it */
+  parent?: string;
+  /** The beginning of its last failure, unless it is done */
+  why?: string;
+  /** Levels below the task that was named */
+  depth: number;
+  /** Its latest attempts, without their output */
+  runs: TaskAttempt[];
+  /** What it has spent itself */
+  cost: number;
+  /** What it has spent together with its descendants */
+  spent: number;
+  /** The limit for `spent` */
+  budget?: number;
+  /** Number of its descendants, plus one */
+  tasks: number;
+  /** When it ended, in Unix milliseconds */
+  ended_at?: number;
+  /** True if its descendants were cancelled after it was done */
+  tree_cancelled?: boolean;
+  /** Number of its descendants that are counted, but no longer kept */
+  deleted_tasks?: number;
+  /** True if it has reported a result */
+  has_result?: boolean;
+  /** That result, with `results` */
+  result?: Json;
 };
 
 /** A message that has not been acknowledged */
@@ -5806,8 +6071,8 @@ export type TaskItem = {
   title: string;
   /** Its place in the queue */
   state: TaskStage;
-  /** Why its group does not let this ready task start */
-  held_back?: "paused" | "throttled";
+  /** Why this ready task does not start */
+  held_back?: "paused" | "throttled" | "over_budget";
   /** When it was added, in Unix milliseconds */
   added_at?: number;
   /** Higher runs first; omitted if 0 */
@@ -5818,6 +6083,12 @@ export type TaskItem = {
   holder?: string;
   /** Agent id of the holder */
   agent?: string;
+  /** Its group */
+  group?: string;
+  /** The task that spawned it */
+  parent?: string;
+  /** The beginning of its last failure, unless it is done */
+  why?: string;
 };
 
 /** An attempt at a task */
@@ -5825,7 +6096,7 @@ export type TaskAttempt = {
   /** Who made it */
   worker: string;
   /** How it ended; `held` while it runs */
-  outcome: "held" | "failed" | "done" | "cancelled" | "given back" | "lost";
+  outcome: "held" | "failed" | "done" | "cancelled" | "given back" | "handed over" | "lost";
   /** Why it failed */
   why?: string;
   /** The end of the work's output; only the last failure has it */
@@ -6280,7 +6551,7 @@ export type GeoPoint = {
 };
 
 /** Why something is blocked */
-export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "starved_task" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill" | "failing_rounds" | "unapplied_proposal" | "paused_group";
+export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "starved_task" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill" | "failing_rounds" | "unapplied_proposal" | "paused_group" | "used_budget";
 
 /** Something that a finding is about */
 export type Thing = {

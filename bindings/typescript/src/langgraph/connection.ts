@@ -35,6 +35,11 @@ export class RepeatingClient extends Client {
   private readonly urls: string[];
   private probing: Promise<unknown> | undefined;
 
+  /** It serves the graphs of many tasks, whose threads have claims of their own. */
+  protected override get fence(): undefined {
+    return undefined;
+  }
+
   constructor(options: ClientOptions) {
     super(options);
     this.urls = [options.url].flat();

@@ -1,0 +1,48 @@
+#include "bindings/cpp/task_scope.h"
+
+#include <waggle/agent.h>
+#include <waggle/tasks.h>
+
+#include "bindings/cpp/swarm_agent_parts.h"
+#include "runtime/io/addresses/endpoint.h"
+
+namespace waggle {
+namespace {
+
+struct OpenScope {
+  std::string coordinator;
+  std::string swarm;
+  TaskAttempt attempt;  // none: the scope lifts the fence for all swarms
+  const OpenScope* outer;
+};
+
+// A plain pointer, because an agent may still write while the thread's objects are destroyed.
+thread_local const OpenScope* innermost_scope = nullptr;
+
+}  // namespace
+
+struct TaskScope::Parts : OpenScope {};
+
+TaskScope::TaskScope() : parts_(new Parts{{{}, {}, {}, innermost_scope}}) {
+  innermost_scope = parts_.get();
+}
+
+TaskScope::TaskScope(SwarmAgent& agent, const HeldTask& task) : TaskScope() {
+  parts_->coordinator = coordinator_or_default(agent.parts_->direct.coordinator);
+  parts_->swarm = agent.parts_->direct.swarm;
+  parts_->attempt = {task.id, FenceToken(task.token)};
+}
+
+TaskScope::~TaskScope() {
+  innermost_scope = parts_->outer;
+}
+
+const TaskAttempt& current_attempt(const std::string& coordinator, const std::string& swarm,
+                                   const TaskAttempt& outside) {
+  for (const OpenScope* scope = innermost_scope; scope != nullptr; scope = scope->outer)
+    if (!scope->attempt || (scope->swarm == swarm && scope->coordinator == coordinator))
+      return scope->attempt;
+  return outside;
+}
+
+}  // namespace waggle

@@ -1,0 +1,117 @@
+// The calls that a task's work makes on its own task. Each is safe to repeat after an outage.
+
+import { backOff, ignore, type Signal } from "./cancellation.js";
+import {
+  Conflict,
+  isTemporary,
+  MayHaveHappened,
+  PermanentFailure,
+  Rejected,
+  Throttled,
+} from "./errors.js";
+import type { Operations } from "./generated/operations.js";
+import type { Arguments, Replies } from "./generated/types.js";
+import { uniqueId } from "./unique_id.js";
+import { encodeArguments, type Input } from "./values.js";
+
+export type SpawnOptions = Omit<Arguments["task_spawn"], "parent" | "title" | "token">;
+
+export interface TaskCalls {
+  /** Adds a child, and returns its id. A retry that uses the name again gets the same child. */
+  spawn(title: string, options: SpawnOptions): Promise<string>;
+  /** Adds to what the task has spent. That counts however the attempt ends. */
+  charge(amount: Arguments["task_charge"]["amount"]): Promise<void>;
+  /**
+   * Returns the result of `run` as JSON data, which a retry gets without running it. With `once`,
+   * a step that has begun before and has no result throws MayHaveHappened.
+   */
+  step<T extends Input | void>(
+    name: string,
+    run: () => T | Promise<T>,
+    options?: { once?: boolean },
+  ): Promise<T>;
+}
+
+export class WorkCalls implements TaskCalls {
+  private charges = 0;
+  private lastCharge: Promise<unknown> = Promise.resolve();
+  private readonly pending = new Set<Promise<unknown>>();
+
+  /** `stopped` ends the retries. */
+  constructor(
+    private readonly agent: Operations,
+    private readonly grant: Replies["task_claim"],
+    private readonly stopped: Signal,
+  ) {}
+
+  /** Waits for the calls that the work has not awaited, and fails if one of them does. */
+  settled(): Promise<unknown> | undefined {
+    return this.pending.size > 0 ? Promise.all(this.pending) : undefined;
+  }
+
+  async spawn(title: string, options: SpawnOptions): Promise<string> {
+    const { task_id: parent, token } = this.grant;
+    const args = { ...options, parent, title, token };
+    return (await this.persist(() => this.agent.call("task_spawn", args))).task_id;
+  }
+
+  // The coordinator ignores a charge whose number does not rise, so they are sent in order.
+  async charge(amount: Arguments["task_charge"]["amount"]): Promise<void> {
+    const { task_id, token } = this.grant;
+    const args = { task_id, amount, token, number: ++this.charges };
+    const earlier = this.lastCharge;
+    const charged = this.persist(() => earlier.then(() => this.agent.call("task_charge", args)));
+    this.lastCharge = charged.catch(ignore);
+    await charged;
+  }
+
+  async step<T extends Input | void>(
+    name: string,
+    run: () => T | Promise<T>,
+    { once = false } = {},
+  ): Promise<T> {
+    const stored = this.grant.task.steps?.[name];
+    if (stored && "result" in stored) return stored.result as T;
+    if (once)
+      await this.setStep({ name, started: uniqueId() }).catch((error) => {
+        throw error instanceof Conflict ? new MayHaveHappened(error.message) : error;
+      });
+    let returned: T;
+    try {
+      returned = await run();
+    } catch (error) {
+      if (once && error instanceof Throttled) await this.setStep({ name, forget: true });
+      throw error;
+    }
+    try {
+      const { result } = encodeArguments({ result: returned ?? null });
+      await this.setStep({ name, result });
+      return (result ?? null) as T;
+    } catch (cause) {
+      // A retry would only run the step again, and be refused again.
+      if (!(cause instanceof Conflict || cause instanceof Rejected)) throw cause;
+      throw new PermanentFailure(`cannot store the step '${name}': ${cause.message}`, { cause });
+    }
+  }
+
+  private setStep(step: Omit<Arguments["task_set_step"], "task_id">): Promise<unknown> {
+    const { task_id, token } = this.grant;
+    return this.persist(() => this.agent.call("task_set_step", { ...step, task_id, token }));
+  }
+
+  private persist<T>(call: () => Promise<T>): Promise<T> {
+    const repeat = async () => {
+      for (let failures = 1; ; failures++) {
+        try {
+          return await call();
+        } catch (error) {
+          if (!isTemporary(error) || this.stopped.aborted) throw error;
+        }
+        await backOff(failures, this.stopped);
+      }
+    };
+    const answered: Promise<T> = repeat().finally(() => this.pending.delete(answered));
+    this.pending.add(answered);
+    return answered;
+  }
+}

@@ -1,0 +1,121 @@
+// `waggle task step`: runs a command unless an earlier attempt has stored its output.
+
+#include <cerrno>
+#include <cstring>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include <fmt/format.h>
+#include <sys/wait.h>
+
+#include "base/text.h"
+#include "cli/commands/commands.h"
+#include "cli/process/child.h"
+#include "cli/process/output.h"
+#include "cli/process/output_capture.h"
+#include "features/tasks/limits.h"
+#include "features/tasks/task.h"
+#include "ops/builders.h"
+#include "ops/queries/records.h"
+#include "runtime/inherited_attempt.h"
+#include "runtime/io/random.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr std::chrono::milliseconds kRedialPause{200};
+
+class StepRun {
+ public:
+  StepRun(const CommandLine& line, const Config& config, TaskAttempt attempt)
+      : line_(line), config_(config), attempt_(std::move(attempt)) {}
+
+  int run() {
+    const Result<FoundDocument> task = persist([this](RequestClient& client) {
+      return find_document(client, "task", kTaskKeys, attempt_.task, client_options(config_));
+    });
+    if (!task) return fail(task.error(), line_.json);
+    const Json steps = parse_json(member_text(task->text, "steps")).value_or(Json());
+    if (const Json* result = member_of(steps.find(name_), "result")) {
+      const std::string output =
+          result->text() != nullptr ? *result->text() : result->dump() + '\n';
+      return result->is_null() || print(output) ? kExitDone : kExitFailure;
+    }
+    if (line_.arguments.flag("once"))
+      if (const Status started = store("started", to_hex(random_seed())); !started)
+        return fail(started.error(), line_.json);
+    return run_command();
+  }
+
+ private:
+  int run_command() {
+    const std::vector<std::string> command = line_.arguments.texts("command");
+    OutputCapture capture(limits::kTaskBytes + 1, 1);
+    const pid_t child =
+        capture.started()
+            ? start_child(command, {},
+                          {.output = capture.output_fd(), .errors = capture.errors_fd()})
+            : -1;
+    if (child < 0) {
+      const Error error{Code::kRejected,
+                        fmt::format("'{}' could not be started: {}",
+                                    printable(command.front(), 128), std::strerror(errno))};
+      (void)store(nullptr, {});
+      return fail(error, line_.json);
+    }
+    int status = 0;
+    while (waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
+    if (status != 0) return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    const OutputCapture::Output output = capture.finish();
+    const Status stored =
+        output.complete && is_utf8(output.start)
+            ? store("result", output.start)
+            : failed(Code::kRejected, "the step has run, but its output is lost or is not UTF-8");
+    return stored ? kExitDone : fail(stored.error(), line_.json);
+  }
+
+  // Without a member, the step is forgotten. Repeating either does no harm.
+  Status store(const char* member, const std::string& text) {
+    Json::Object fields{{"name", name_}};
+    if (member != nullptr) fields[member] = text;
+    const Result<std::string> report = task_amendment("step", std::move(fields));
+    if (!report) return to_status(report);
+    return persist([&](RequestClient& client) -> Status {
+      const Result<Outcome> outcome =
+          client.write({{task_key(attempt_.task), {}, PutOp{ContentType::kJson, *report}, {}}},
+                       config_.timeout_millis);
+      if (!outcome) return to_status(outcome);
+      return outcome->code == Code::kCommitted ? Status() : failed(outcome->code, outcome->text);
+    });
+  }
+
+  // Outlasts an outage, until the worker stops this command.
+  template <typename Ask>
+  std::invoke_result_t<Ask, RequestClient&> persist(const Ask& ask) {
+    for (;; std::this_thread::sleep_for(kRedialPause)) {
+      const auto client = dial(config_);
+      auto answer = client ? ask(**client) : std::unexpected(client.error());
+      if (answer || !is_transient(answer.error().code)) return answer;
+    }
+  }
+
+  const CommandLine& line_;
+  const Config& config_;
+  const TaskAttempt attempt_;
+  const std::string name_ = line_.arguments.text("name");
+};
+
+}  // namespace
+
+int task_step(const CommandLine& line, const Config& config) {
+  TaskAttempt attempt = inherited_attempt(config.swarm, {});
+  if (!attempt)
+    return fail_usage("a step belongs in the command of `waggle task run`, and in its swarm",
+                      line.json);
+  const Result<std::string> valid = task_amendment("step", {{"name", line.arguments.text("name")}});
+  if (!valid) return fail_usage(valid.error().text, line.json);
+  return StepRun(line, config, std::move(attempt)).run();
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,64 @@
+// Trees, steps and fenced work.
+
+import assert from "node:assert/strict";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { PATIENCE, scenario } from "./fixture.mjs";
+
+await scenario("a retry skips its steps, and gets the same children", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("plan", { task_id: "r", backoff: 0, budget: "2.50" });
+  const runs = [];
+  const work = async (task) => {
+    if (task.parent) return void task.charge(0.1);
+    const topics = await task.step("plan", () => (runs.push("plan"), ["a", "b"]));
+    const ids = await Promise.all(topics.map((name) => task.spawn("search", { name })));
+    assert.deepEqual(ids, ["r.a", "r.b"]);
+    const send = () => (runs.push("mail"), Promise.reject(new Error("no answer")));
+    await task.step("mail", send, { once: true }).catch((error) => {
+      if (!(error instanceof waggle.MayHaveHappened)) throw error;
+    });
+  };
+  assert.deepEqual(await ada.work(work, { workers: 2 }), { done: 3, failed: 1 });
+  assert.equal(swarm.errors.splice(0).length, 1);
+  assert.deepEqual(runs, ["plan", "mail"]);
+  assert.equal((await ada.taskWait("r", { tree: true })).tasks[0].spent, 0.2);
+});
+
+await scenario("charges and steps count once through a kill of the server", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("plan", { task_id: "r" });
+  const work = async (task) => {
+    const charged = Promise.all(Array.from({ length: 200 }, () => task.charge("0.01")));
+    await task.step("first", () => 1, { once: true });
+    await swarm.restart();
+    await task.step("second", () => 2, { once: true });
+    await charged;
+  };
+  assert.deepEqual(await ada.work(work, { ttl: PATIENCE }), { done: 1 });
+  assert.equal((await ada.taskShow("r")).cost, 2);
+  swarm.errors.splice(0);
+});
+
+await scenario("replaced work writes only where it says so", async (swarm) => {
+  const [ada, bob, client] = [await swarm.agent("ada"), await swarm.agent("bob"), swarm.client()];
+  await ada.taskAdd("t", { task_id: "t" });
+  let handle;
+  await ada.nextTask(async (task) => {
+    handle = task.agent;
+    await ada.put("early", 1);
+    await ada.claimRelease(task.pattern);
+    await bob.taskClaim();
+    for (const write of [
+      () => ada.put("k", 1),
+      () => client.incr("n"),
+      () => ada.update("early", () => 2),
+      () => ada.putStream("k", new Blob(["x"])),
+      () => ada.taskAdd("next"),
+    ])
+      await assert.rejects(write, { reason: "stale_token" });
+    await waggle.unfenced(() => ada.put("log", 1));
+  });
+  await assert.rejects(handle.put("k", 1), waggle.Denied);
+  await ada.put("after", 1);
+});
