@@ -327,6 +327,7 @@ await scenario(
     page.once("dialog", (dialog) => dialog.accept());
     await site.click("button", "Retry all dead");
     await site.sees(/Ready 1.*Dead 0/, ".tabs");
+    await site.sees("back in the queue: 1", ".banner");
     assert.equal((await ada("task_show", { task_id: "post1" })).result.state, "dead");
 
     await ada("schedule_add", { name: "report", task: "report", cron: "@yearly" });
@@ -339,6 +340,33 @@ await scenario(
     await site.sees("Pause schedule", "button");
   },
 );
+
+await scenario("a tree is shown with its cost, and is cancelled whole", async (site, page) => {
+  await site.serve();
+  const ada = await site.agent("ada");
+  await ada("task_add", { title: "plan", task_id: "r", budget: 0.5 });
+  await ada("task_add", { title: "publish", task_id: "publish", after_tree: ["r"] });
+  const { token } = await ada("task_claim", {});
+  for (const name of ["bees", "wasps"])
+    await ada("task_spawn", { parent: "r", title: MARKUP, name, token, group: "api" });
+  await ada("task_done", { task_id: "r" });
+  await ada("task_claim", {});
+  await ada("task_charge", { task_id: "r.bees", amount: 0.75 });
+  await ada("task_fail", { task_id: "r.bees", why: "no answer", retry: false });
+  await site.open("tasks?match=bees");
+  await site.sees(/Waiting 0.*Dead 1/, ".tabs");
+  await site.sees(/r.bees.*dead.*api.*no answer/, "tbody");
+  await site.open("tasks?id=r");
+  await site.sees(/0.75 of 0.5.*r.bees.*dead.*0.75.*r.wasps.*over budget/);
+  await site.checkAccessibility();
+  page.once("dialog", (dialog) => dialog.accept("2"));
+  await site.click("button", "Change budget");
+  await site.sees(/0.75 of 2.*r.wasps.*ready/);
+  page.once("dialog", (dialog) => dialog.accept());
+  await site.click("button", "Cancel task");
+  await site.sees(/r.bees.*cancelled.*r.wasps.*cancelled/, "tbody");
+  assert.equal((await ada("task_show", { task_id: "publish" })).result.state, "cancelled");
+});
 
 await scenario("failures and invisible characters are shown", async (site, page) => {
   await site.serve();

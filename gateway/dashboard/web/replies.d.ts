@@ -61,6 +61,7 @@ declare global {
   type Conflict = Parsed<api.ConflictInfo>;
   type Task = Parsed<api.TaskItem>;
   type TaskDetail = Parsed<api.TaskInfo>;
+  type TreeTask = Parsed<api.TreeTask>;
   type Attempt = Parsed<api.TaskAttempt>;
   type Proposal = Parsed<api.ProposalItem>;
   type ProposalDetail = Parsed<api.ProposalInfo & Required<Pick<api.ProposalInfo, "votes">>>;

@@ -10,18 +10,23 @@ let notice;
 let busy = false;
 
 /**
- * Resolves to true if the write succeeded.
- * @type {(name: string, args: Args, success: string) => Promise<boolean>}
+ * Resolves to true if the write succeeded. `success` is the notice, or makes it from the reply.
+ * @type {<Name extends keyof Replies>(name: Name, args: Args, success: string | ((reply: Replies[Name]) => string)) => Promise<boolean>}
  */
 export async function act(name, args, success) {
   if (busy) return false;
   busy = true;
-  const { error } = await call(name, route().params.swarm, args);
+  notice = { tone: "info", text: "Waiting for the coordinator…" };
+  redraw();
+  const { data, error } = await call(name, route().params.swarm, args);
   busy = false;
   const uncertain = error?.status === 0 ? " The change may still have been applied." : "";
   notice = error
     ? { tone: "bad", text: error.message + uncertain }
-    : { tone: "good", text: success };
+    : {
+        tone: "good",
+        text: typeof success === "string" ? success : success(/** @type {never} */ (data)),
+      };
   refreshQueries();
   return !error;
 }
@@ -33,7 +38,7 @@ export async function act(name, args, success) {
 export const actionButton = (label, run, primary) =>
   h(
     primary ? "button.primary" : "button",
-    { onclick: (event) => event.detail < 2 && run() },
+    { "aria-disabled": busy && "true", onclick: (event) => event.detail < 2 && run() },
     label,
   );
 

@@ -6,7 +6,7 @@ import { linkTo, linkWith, route } from "../core/route.js";
 
 const TONES = {
   good: "ok healthy connected resolved done approved for won live active added",
-  warn: "warning degraded partial moved parked later no_quorum paused throttled busy refused full not_refreshing",
+  warn: "warning degraded partial moved parked later no_quorum paused throttled over_budget busy refused full not_refreshing",
   bad: "critical failed dead rejected timeout timed_out no_agents against disconnected lost writes_failed",
   info: "held open current",
 };

@@ -19,13 +19,18 @@ import {
   timeUntil,
   toneOf,
 } from "../ui/widgets.js";
+import { treeCard } from "./task_tree.js";
 
-/** @param {TaskDetail} task */
-function actions({ id, state, stage, priority = 0 }) {
+/** @type {(task: TaskDetail, links: Replies["task_links"]) => VNode} */
+function actions({ id, state, stage, priority = 0 }, { dependent_count, tree_open }) {
   const args = { task_id: id };
   const retry = () => act("task_retry", args, `Task ${id} is back in the queue.`);
+  const dependents = dependent_count > 0 || tree_open;
+  const others = tree_open ? "its descendants and all tasks" : "all tasks";
   const cancel = () =>
-    confirm(`Cancel task ${id}?`) && act("task_cancel", args, `Cancelled task ${id}.`);
+    confirm(
+      `Cancel task ${id}${dependents ? `, and ${others} that cannot run without it` : ""}?`,
+    ) && act("task_cancel", { ...args, dependents }, `Cancelled task ${id}.`);
   /** @param {Args} fields */
   const change = (fields) => act("task_change", { ...args, ...fields }, `Changed task ${id}.`);
   const askPriority = () => {
@@ -42,8 +47,12 @@ function actions({ id, state, stage, priority = 0 }) {
   );
 }
 
-/** @type {(task: TaskDetail, stage: string) => VNode} */
-function summary(task, stage) {
+/** @type {(task: TaskDetail, links: Replies["task_links"]) => boolean} */
+const isUnfinished = (task, links) => ["open", "dead"].includes(task.state) || links.tree_open;
+
+/** @type {(task: TaskDetail, links: Replies["task_links"]) => VNode} */
+function summary(task, links) {
+  const stage = links.held_back ?? links.stage;
   const { added_at, ended_at, retry_at } = task;
   return card(
     task.title,
@@ -58,13 +67,16 @@ function summary(task, stage) {
       "Total time": ended_at && duration(ended_at - added_at),
       "Failed attempts": `${task.attempts ?? 0} of at most ${task.retries + 1}`,
       Priority: task.priority ?? 0,
+      Parent: task.parent && taskLink(task.parent),
+      Customer: task.fair,
       Group: task.group,
       Rate: task.rate,
       Needs: task.needs?.join(", "),
     }),
     titledValue("Body", task.body),
     titledValue("Result", task.result),
-    ["open", "dead"].includes(task.state) && actions(task),
+    titledValue("Steps", task.steps),
+    isUnfinished(task, links) && actions(task, links),
   );
 }
 
@@ -113,7 +125,8 @@ const relatedTasks = (tasks, none) =>
 
 /** @type {(task: TaskDetail, links: Replies["task_links"]) => VNode} */
 function dependencies(task, { after, dependents, dependent_count }) {
-  const missing = task.after?.filter((id) => !after.some((other) => other.id === id)) ?? [];
+  const named = [...(task.after ?? []), ...(task.after_tree ?? [])];
+  const missing = named.filter((id) => !after.some((other) => other.id === id));
   return h(
     "div.stack",
     {},
@@ -136,7 +149,8 @@ export function taskPage(id) {
   const related = query("task_links", { task_id: id });
   return loaded(query("task_show", { task_id: id }), (task) =>
     loaded(related, (links) => [
-      summary(task, links.held_back ?? links.stage),
+      summary(task, links),
+      treeCard(id, isUnfinished(task, links)),
       h("div.columns.top", {}, card("Attempts", attempts(task)), dependencies(task, links)),
     ]),
   );

@@ -48,14 +48,12 @@ function workersCard() {
   return listCard("Workers", workers, rows);
 }
 
-/** @param {Record<string, number> | undefined} counts */
+/** @param {Replies["task_counts"] | undefined} counts */
 function stagesWith(counts) {
   if (!counts) return STAGES;
+  const { waits, ready, held, later, dead } = counts;
   /** @type {Record<string, number>} */
-  const all = {
-    ...counts,
-    "": counts.waits + counts.ready + counts.held + counts.later + counts.dead,
-  };
+  const all = { waits, ready, held, later, dead, "": waits + ready + held + later + dead };
   return Object.fromEntries(
     Object.entries(STAGES).map(([label, stage]) => [
       stage in all ? `${label} ${number(all[stage])}` : label,
@@ -85,16 +83,22 @@ export function tasks() {
   const { id, match, after, group, state = "active", order = "oldest" } = route().params;
   if (id) return [backLink("All tasks"), taskPage(id)];
   const page = query("task_page", { search: match, state, order, after, group }, { keep: true });
+  const counts = query("task_counts", { search: match, group }, { keep: true }).data;
+  const hidden = empty("No tasks that you may read", "The access rules hide any others.");
   const list = listing(page, {
     idOf: (row) => row.id,
     columns: {
       Task: (row) => itemLink(row.id, row.id),
       Title: (row) => row.title,
       Stage: (row) => badge(row.held_back ?? row.state),
+      Group: (row) => row.group,
+      "Last failure": (row) => row.why,
       Added: (row) => row.added_at && timeAgo(row.added_at),
       Worker: (row) => row.agent && agentLink(row.agent, row.holder),
     },
-    none: empty("No unfinished tasks", "Add one:", "waggle task add 'count the words'"),
+    none: counts?.restricted
+      ? hidden
+      : empty("No unfinished tasks", "Add one:", "waggle task add 'count the words'"),
   });
   const byGroup = h("input", {
     key: "group",
@@ -106,12 +110,15 @@ export function tasks() {
   });
   const retryAll = () =>
     confirm("Retry all dead tasks that match the filters, also on other pages?") &&
-    act("task_retry_all", { search: match, group }, "The dead tasks are back in the queue.");
+    act("task_retry_all", { search: match, group }, ({ retried }) =>
+      retried.length
+        ? `Tasks back in the queue: ${number(retried.length)}.`
+        : "No dead task matches, so none was retried.",
+    );
   const hasDead = page.data?.items.some((row) => row.state === "dead");
-  const counts = query("task_counts", { group }, { keep: true }).data;
   const more = [byGroup, hasDead && actionButton("Retry all dead", retryAll)];
   return [
-    filters("Filter by id or title", stagesWith(counts && { ...counts }), ORDERS, more),
+    filters("Filter by id or title", stagesWith(counts), ORDERS, more),
     list,
     workersCard(),
     groupsCard(),
