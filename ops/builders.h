@@ -36,9 +36,9 @@ namespace waggle::cli {
     std::string_view output = {}, bool throttled = false);
 [[nodiscard]] std::string task_retry_report();
 [[nodiscard]] std::string timed_pause_report(std::int64_t millis);
-// `fields` has any of "priority", "not_before" and "delay_ms".
 // `kind` is "charge", "budget" or "step".
 [[nodiscard]] Result<std::string> task_amendment(const char* kind, Json::Object fields);
+// `fields` has any of "priority", "not_before" and "delay_ms".
 [[nodiscard]] Result<std::string> task_change_report(Json::Object fields);
 
 // A read of the keys of a scan. Fails if its glob ends with half an escape.

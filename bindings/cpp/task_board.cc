@@ -331,7 +331,7 @@ Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool to_run,
       task.outcomes[id] = {ended.state, ended.why};
     task.traceparent = read->traceparent;
     task.parent = read->parent;
-    const Json steps = parse_json(member_text(*held->task_json, "steps")).value_or(Json());
+    const Json steps = parse_json(member_text(*held->task_json, "steps")).value_or(Json::Object());
     for (const auto& [name, step] : steps.members())
       if (const Json* result = step.find("result")) task.steps_json[name] = to_json(*result);
     task.deadline = std::chrono::milliseconds(read->deadline_millis);

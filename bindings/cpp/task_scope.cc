@@ -4,7 +4,7 @@
 #include <waggle/tasks.h>
 
 #include "bindings/cpp/swarm_agent_parts.h"
-#include "runtime/io/addresses/endpoint.h"
+#include "runtime/inherited_attempt.h"
 
 namespace waggle {
 namespace {
@@ -28,7 +28,7 @@ TaskScope::TaskScope() : parts_(new Parts{{{}, {}, {}, innermost_scope}}) {
 }
 
 TaskScope::TaskScope(SwarmAgent& agent, const HeldTask& task) : TaskScope() {
-  parts_->coordinator = coordinator_or_default(agent.parts_->direct.coordinator);
+  parts_->coordinator = canonical_coordinator(agent.parts_->direct.coordinator);
   parts_->swarm = agent.parts_->direct.swarm;
   parts_->attempt = {task.id, FenceToken(task.token)};
 }

@@ -63,6 +63,7 @@ Status WaitService::admit(const Session& session, AwaitQuery& query) {
     return {};
   }
   for (const std::string& id : query.tasks) {
+    if (Status valid = check_task_id(id); !valid) return valid;
     const Key key = task_key(id);
     if (Violation text = filter_.check_read(session, key))
       return failed(Code::kDenied, *std::move(text));

@@ -62,9 +62,9 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   const auto id = queue_.next(request.pattern, wanted.can, step_.now());
   const std::optional<ClaimResult> refusal = id ? assignment_refusal() : std::nullopt;
   if (refusal && continues_trees(*refusal))
-    if (const auto spawned = queue_.next(request.pattern, wanted.can, step_.now(), true)) {
+    if (const auto of_tree = queue_.next(request.pattern, wanted.can, step_.now(), true)) {
       queue_.line().stop_waiting(wanted.wanted.holder, request.request);
-      return assign(session, wanted, *spawned);
+      return assign(session, wanted, *of_tree);
     }
   if (request.wait_millis > 0 && (!id || refusal))
     return wait_in_line(session, std::move(wanted), refusal);
@@ -288,8 +288,9 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
 }
 
 void TaskService::on_claim_handed_over(const Claim& claim) {
-  Task& task = active_.find(task_id_of(claim.pattern))->second;
-  if (note_stop(task, claim, "handed over")) ledger_.commit({task_change(task)});
+  const auto found = active_.find(task_id_of(claim.pattern));
+  if (found != active_.end() && note_stop(found->second, claim, "handed over"))
+    ledger_.commit({task_change(found->second)});
 }
 
 void TaskService::on_claim_dropped(const Claim& claim) {
@@ -325,7 +326,7 @@ void TaskService::serve_waiters() {
   while ((!paused || continues_trees(*paused)) &&
          claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
     const auto next =
-        paused ? queue_.next_spawned_in_line(step_.now()) : queue_.next_in_line(step_.now());
+        paused ? queue_.next_of_trees_in_line(step_.now()) : queue_.next_in_line(step_.now());
     if (!next) return;
     const auto& [waiting, id] = *next;
     const Session* const worker = step_.sessions().by_id(waiting.session);

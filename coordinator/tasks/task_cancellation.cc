@@ -48,37 +48,47 @@ std::size_t inherited_dependencies(const TaskQueue::Slots& slots,
 
 Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
                             const Author& author) {
-  TaskNode* const node = queue_.contains(join_of(id)) ? trees_.find(id) : nullptr;
-  if (!active_.contains(id) && (node == nullptr || node->is_cancelled()))
+  if (!active_.contains(id) && (!queue_.contains(join_of(id)) || is_in_cancelled_tree(id)))
     return not_open(entry.key, id);
   if (auto denied = check_owner(session, entry.key, find(id).value())) return *std::move(denied);
-  std::set<std::string> tree;  // its slots
-  std::vector<std::string> descendants;
-  if (active_.contains(id)) tree.insert(id);
-  if (node != nullptr)
-    for (const TaskNode* member : node->members()) {
-      if (queue_.contains(join_of(member->id))) tree.insert(join_of(member->id));
-      if (active_.contains(member->id) && tree.insert(member->id).second)
-        descendants.push_back(member->id);
-    }
-  std::vector<std::string> ids = dependents_of(tree);
-  if (auto refusal = check_dependents(session, entry, tree, ids)) return *std::move(refusal);
-
-  if (node != nullptr) {
-    node->cancelled = true;
-    update_halts(*node);
-  }
-  const AgentId by = actor_of(session);
-  ids.append_range(slice(std::move(descendants), by));
-  const bool is_done = !active_.contains(id);
-  if (!is_done) ids.push_back(id);
-  std::vector<Change> changes = cancel_all(ids, by);
-  if (is_done) changes.push_back(amend(id, [](Task& task) { task.tree_cancelled = true; }));
-  ledger_.commit(std::move(changes), author);
+  const std::set<std::string> tree = slots_of_tree(id);
+  std::vector<std::string> dependents = dependents_of(tree);
+  if (auto refusal = check_dependents(session, entry, tree, dependents)) return *std::move(refusal);
+  ledger_.commit(cancel_tree(id, std::move(dependents), actor_of(session)), author);
   Outcome outcome = ledger_.committed();
   if (ended_.bytes() > ended_bytes_max()) evict_ended();
   serve_waiters();  // its group may have room now, or an "always" task be ready
   return outcome;
+}
+
+std::set<std::string> TaskService::slots_of_tree(const std::string& id) {
+  if (!queue_.contains(join_of(id))) return {id};
+  std::set<std::string> slots;
+  for (const TaskNode* member : trees_.find(id)->members()) {
+    if (queue_.contains(join_of(member->id))) slots.insert(join_of(member->id));
+    if (active_.contains(member->id)) slots.insert(member->id);
+  }
+  return slots;
+}
+
+std::vector<Change> TaskService::cancel_tree(const std::string& id,
+                                             std::vector<std::string> dependents,
+                                             const AgentId& by) {
+  std::vector<std::string> ids = std::move(dependents);
+  if (queue_.contains(join_of(id))) {
+    TaskNode& node = *trees_.find(id);
+    node.cancelled = true;
+    update_halts(node);
+    std::vector<std::string> descendants;
+    for (const TaskNode* member : node.members())
+      if (member != &node && active_.contains(member->id)) descendants.push_back(member->id);
+    ids.append_range(slice(std::move(descendants), by));
+  }
+  const bool is_done = !active_.contains(id);
+  if (!is_done) ids.push_back(id);
+  std::vector<Change> changes = cancel_all(ids, by);
+  if (is_done) changes.push_back(amend(id, [](Task& task) { task.tree_cancelled = true; }));
+  return changes;
 }
 
 // A task that waits for a tree is cancelled with it, whoever has added that task.
@@ -183,12 +193,9 @@ void TaskService::cancel_dependents_of(const std::vector<Key>& purged) {
   std::vector<std::string> orphans;
   for (const auto& [id, task] : active_)
     if (!task.always && std::ranges::any_of(task.after, is_purged)) orphans.push_back(id);
-  for (const std::string& id : orphans) {
-    if (!active_.contains(id)) continue;
-    std::vector<std::string> ids = dependents_of({id});
-    ids.push_back(id);
-    ledger_.commit(cancel_all(ids, AgentId(kCoordinatorName)));
-  }
+  for (const std::string& id : orphans)
+    if (active_.contains(id))
+      ledger_.commit(cancel_tree(id, dependents_of(slots_of_tree(id)), AgentId(kCoordinatorName)));
 }
 
 Outcome TaskService::purge(const Session& session, const Entry& entry, const std::string& id,

@@ -219,12 +219,11 @@ void TaskService::evict_ended() {
   ended_.confirm_reads(step_.wall_millis() - kWaitLease.count);
   std::uint64_t bytes_max = ended_bytes_max();
   // Making some room spares the next reports a second commit.
-  if (ended_.bytes() > bytes_max) {
-    warn_of_early_eviction();
-    bytes_max -= bytes_max / 64;
-  }
+  const bool early = ended_.bytes() > bytes_max;
+  if (early) bytes_max -= bytes_max / 64;
   const std::vector<std::string> due = ended_.take_due(
       step_.wall_millis() - step_.options().ended_task_millis, bytes_max, kEvictionsAtOnce);
+  if (early && !due.empty()) warn_of_early_eviction();
   ledger_.commit_in_chunks(due,
                            [this](const std::string& id) { return std::optional(forget(id)); });
   store_deleted();
@@ -505,6 +504,8 @@ void TaskService::enqueue(const Task& task, Instant not_before) {
   }
   TaskNode* const node = trees_.find(task.id);
   queued.halted = node != nullptr && node->is_halted();
+  queued.in_tree = !task.parent.empty() || !task.after_tree.empty() ||
+                   (node != nullptr && !node->children.empty());
   // No id has a space.
   if (!task.fair.empty())
     queued.share = "customer " + task.fair;

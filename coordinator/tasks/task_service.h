@@ -153,6 +153,12 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome commit_change(const Task& task, Instant not_before, const Author& author);
   [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, const std::string& id,
                                const Author& author);
+  // Those of the task, its descendants and their joins. REQUIRES: there is one.
+  [[nodiscard]] std::set<std::string> slots_of_tree(const std::string& id);
+  // Like cancel_all(), for a task with its descendants and the dependents of all these.
+  [[nodiscard]] std::vector<Change> cancel_tree(const std::string& id,
+                                                std::vector<std::string> dependents,
+                                                const AgentId& by);
   [[nodiscard]] std::optional<Outcome> check_dependents(
       const Session& session, const Entry& entry, const std::set<std::string>& tree,
       const std::vector<std::string>& dependents) const;
@@ -246,8 +252,12 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
                               bool has_priority, const Author& author);
   // Makes a task that is known only from its completion the child that it was.
   [[nodiscard]] Outcome adopt(const Task& child, TaskNode& parent, const Author& author);
-  [[nodiscard]] Outcome charge(const Mutation& mutation, const std::string& id,
-                               const TaskReport& report, const Author& author);
+  // Admits the holder of a running attempt, a worker that names an ended one, and the task's owner.
+  [[nodiscard]] std::optional<Outcome> check_worker(const Session& session, const Task& task,
+                                                    FenceToken token) const;
+  [[nodiscard]] Outcome charge(const Session& session, const Mutation& mutation,
+                               const std::string& id, const TaskReport& report,
+                               const Author& author);
   [[nodiscard]] Outcome set_budget(const Session& session, const std::string& id, Amount budget,
                                    const Author& author);
   [[nodiscard]] Outcome set_step(const Session& session, const Mutation& mutation,

@@ -49,6 +49,7 @@ Outcome TaskService::spawn(const Session& session, const Mutation& mutation, Tas
                                "after its siblings, name those",
                                task_of_slot(*cycle)));
 
+  queue_.set_in_tree(parent.id);
   const Task& from = active_.at(parent.id);
   child.fair = from.fair;
   if (!has_priority) child.priority = from.priority;
@@ -76,12 +77,23 @@ Outcome TaskService::adopt(const Task& child, TaskNode& parent, const Author& au
   return ledger_.committed();
 }
 
-Outcome TaskService::charge(const Mutation& mutation, const std::string& id,
+std::optional<Outcome> TaskService::check_worker(const Session& session, const Task& task,
+                                                 FenceToken token) const {
+  const Key key = task_key(task.id);
+  const Claim* const claim = claims_.table().find(key.value());
+  if (claim != nullptr && claim->token == token && !claim->stopping)
+    return check_holder(session, key, task.id, token);
+  if (token && session.rights->covers(Act::kClaim, key.value())) return std::nullopt;
+  return check_owner(session, key, task, "change");
+}
+
+Outcome TaskService::charge(const Session& session, const Mutation& mutation, const std::string& id,
                             const TaskReport& report, const Author& author) {
   const Key& key = mutation.entries.front().key;
   std::optional<Task> task = find(id);
   if (!task) return not_open(key, id);
   const FenceToken token = mutation.attempt.task == id ? mutation.attempt.token : mutation.fence;
+  if (auto denied = check_worker(session, *task, token)) return *std::move(denied);
   if (report.amount == 0 || (report.number > 0 && report.number <= task->charges[token]))
     return ledger_.unchanged();
   TaskNode* const node = trees_.find(id);

@@ -41,8 +41,8 @@ Outcome TaskService::set_step(const Session& session, const Mutation& mutation,
   std::optional<Outcome> denied;
   if (!was_lost && needs_claim)
     denied = check_holder(session, key, id, token);
-  else if (!was_lost && (!by_work || mutation.was_lost()))
-    denied = check_owner(session, key, found->second, "change");
+  else if (!was_lost)
+    denied = check_worker(session, found->second, mutation.was_lost() ? FenceToken() : token);
   if (denied) return *std::move(denied);
 
   const RecordPtr record = ledger_.find(key);

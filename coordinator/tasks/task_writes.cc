@@ -169,7 +169,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   };
   if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
   using enum TaskReport::Kind;
-  if (report->kind == kCharge) return charge(mutation, id, *report, author);
+  if (report->kind == kCharge) return charge(session, mutation, id, *report, author);
   if (report->kind == kBudget) return set_budget(session, id, report->amount, author);
   if (report->kind == kStep) return set_step(session, mutation, id, *std::move(report), author);
   if (mutation.was_lost() && report->kind == kDone)

@@ -46,7 +46,7 @@ with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
     processes += [start(*command) for command in commands[1:]]
     lead.task_wait("small", tree=True)
     print(subprocess.check_output([PROGRAM, "task", "tree", "small"], text=True))
-    check(lead.task_counts()["result"]["ready"] > len(REQUESTS) / 2,
+    check(lead.task_counts()["ready"] > len(REQUESTS) / 2,
           f"a customer with one request is not kept behind one with {len(REQUESTS)}")
 
     for request in CANCELLED:
@@ -63,7 +63,7 @@ with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
     lead.put(f"answer/{REVIEWED}.report", "yes")
     lead.task_wait([request for request in REQUESTS if request not in POOR], tree=True)
 
-    trees = {request: lead.task_tree(request)["result"]["tasks"] for request in CANCELLED + POOR}
+    trees = {request: lead.task_tree(request).tasks for request in CANCELLED + POOR}
     check(all(run["started_ms"] <= cancelled_at for request in CANCELLED for task in trees[request]
               for run in task["runs"]), "no task has started after its tree was cancelled")
     check(all(sum(run["outcome"] == "done" for task in trees[request] for run in task["runs"]) < 5

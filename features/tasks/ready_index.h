@@ -6,7 +6,8 @@
 // that is in no share, count from when they were added.
 //
 // Choosing a task is logarithmic in the number of groups and shares. A share's turn changes at a
-// cost of one update for each kind of its ready tasks.
+// cost of one update for each kind of its ready tasks. So a share with many kinds becomes "wide":
+// it orders its open lanes itself, without its turn, and each choice looks at all wide shares.
 
 #include <algorithm>
 #include <compare>
@@ -24,13 +25,15 @@
 namespace waggle {
 
 class ReadyIndex {
+  struct Share;
+
  public:
   using Place = ReadyTasks::Place;
   // What decides whether a worker may take a task.
   struct Kind {
     std::string group;
     std::set<std::string> needs{};
-    bool spawned = false;
+    bool in_tree = false;
     friend auto operator<=>(const Kind&, const Kind&) = default;
     [[nodiscard]] bool suits(const std::set<std::string>& can) const {
       return std::ranges::includes(can, needs);
@@ -51,10 +54,13 @@ class ReadyIndex {
   // The tasks of one kind and one share.
   struct Lane {
     ReadyTasks tasks;
-    const Turn* turn = nullptr;  // null without a share
+    const Kind* kind = nullptr;
+    Share* share = nullptr;  // or null
     std::optional<std::multimap<Rank, Lane*>::iterator> listed;
+    std::optional<std::map<Place, Lane*>::iterator> listed_in_share;
   };
   // The tasks of one kind. Each lane is listed under the rank of its first task, and so is a queue.
+  // The lanes of wide shares come last.
   struct Queue {
     const Kind* kind = nullptr;
     std::map<std::string, Lane> lanes;  // by share
@@ -81,9 +87,10 @@ class ReadyIndex {
   // best() skips the tasks of a group that is not open.
   void set_open(const std::string& group, bool open);
 
-  // These return the first task whose id matches, or null.
+  // The first task whose id matches, or null.
   [[nodiscard]] const Place* best(std::string_view glob, const std::set<std::string>& can,
-                                  bool only_spawned = false);
+                                  bool only_trees = false);
+  // Some task whose id matches, or null.
   [[nodiscard]] static const Place* first_match(Queue& queue, std::string_view glob);
   [[nodiscard]] std::map<Kind, Queue>& queues() { return queues_; }
 
@@ -92,6 +99,8 @@ class ReadyIndex {
     Turn turn;
     std::size_t tasks = 0;
     std::map<Lane*, Queue*> lanes;
+    bool wide = false;
+    std::map<Place, Lane*> open_lanes;  // by their first tasks, if it is wide
   };
   struct Match {
     const Place* place = nullptr;
@@ -102,7 +111,10 @@ class ReadyIndex {
   };
 
   [[nodiscard]] static Rank rank_of(const Lane& lane, const Place& place);
+  static void improve(Match& best, Lane& lane, std::string_view glob);
   static void improve(Match& best, Queue& queue, std::string_view glob);
+  void list_lanes(Share& share);
+  void list_in_share(Lane& lane);
   void list(Lane& lane, Queue& queue);
   void list(Queue& queue);
 
@@ -110,6 +122,7 @@ class ReadyIndex {
   std::multimap<Rank, Queue*> open_;  // those whose group is open
   std::set<std::string> closed_groups_;
   std::map<std::string, Share> shares_;
+  std::set<Share*> wide_shares_;
   std::size_t size_ = 0;
   Revision newest_;
   std::uint64_t starts_ = 0;

@@ -250,6 +250,11 @@ bool is_report_or_charge(const Entry& write) {
   return state == R"("done")" || state == R"("failed")" || state == R"("charge")";
 }
 
+bool stores_step(const Entry& write) {
+  return member_written(write, "state") == R"("step")" &&
+         !(member_written(write, "result").empty() && member_written(write, "started").empty());
+}
+
 bool is_spawn(const Entry& write) {
   return !member_written(write, "parent").empty();
 }

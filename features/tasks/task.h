@@ -132,6 +132,7 @@ struct TaskReport {
 // True for a charge, a step or a new budget, none of which ends an attempt.
 [[nodiscard]] bool amends_task(const Entry& write);
 [[nodiscard]] bool is_report_or_charge(const Entry& write);
+[[nodiscard]] bool stores_step(const Entry& write);
 [[nodiscard]] bool is_spawn(const Entry& write);
 [[nodiscard]] inline bool keeps_task_claim(const Entry& write) {
   return amends_task(write) || is_spawn(write);

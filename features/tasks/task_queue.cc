@@ -364,11 +364,11 @@ void TaskQueue::reschedule(const std::function<Instant(const std::string&, Insta
 
 std::optional<std::string> TaskQueue::next(std::string_view pattern,
                                            const std::set<std::string>& can, Instant now,
-                                           bool only_spawned) {
+                                           bool only_trees) {
   promote(now);
   const std::string_view ids = pattern.substr(std::min(pattern.size(), kTaskKeys.size()));
   if (!is_task_key(pattern) || !is_plain_key(pattern)) {
-    const Place* const best = ready_.best(ids, can, only_spawned);
+    const Place* const best = ready_.best(ids, can, only_trees);
     return best != nullptr ? std::optional(best->id) : std::nullopt;
   }
   // Claiming a task by its id must not cost a pass over the queue.
@@ -376,7 +376,7 @@ std::optional<std::string> TaskQueue::next(std::string_view pattern,
   if (found == tasks_.end()) return std::nullopt;
   const Kind kind = kind_of(found->second);
   const bool ready = ready_.contains(kind, found->second.task.share, place_of(found->second)) &&
-                     kind.suits(can) && is_open(kind.group) && (kind.spawned || !only_spawned);
+                     kind.suits(can) && is_open(kind.group) && (kind.in_tree || !only_trees);
   return ready ? std::optional(found->first) : std::nullopt;
 }
 
@@ -465,16 +465,16 @@ std::optional<std::pair<WaitingClaim, std::string>> TaskQueue::next_in_line(Inst
   return std::nullopt;
 }
 
-std::optional<std::pair<WaitingClaim, std::string>> TaskQueue::next_spawned_in_line(Instant now) {
+std::optional<std::pair<WaitingClaim, std::string>> TaskQueue::next_of_trees_in_line(Instant now) {
   const auto has_task = [this](const WaitingWorkers::Demand& demand) {
-    return ready_.best(demand.ids, demand.can, /*only_spawned=*/true) != nullptr;
+    return ready_.best(demand.ids, demand.can, /*only_trees=*/true) != nullptr;
   };
   Ticket worker = line_.first_with(has_task);
   while (worker != kNoWorker && line_.skip_if_silent(worker, now))
     worker = line_.first_with(has_task);
   if (worker == kNoWorker) return std::nullopt;
   WaitingClaim waiting = line_.remove(worker);
-  std::string id = next(waiting.wanted.pattern, waiting.can, now, /*only_spawned=*/true).value();
+  std::string id = next(waiting.wanted.pattern, waiting.can, now, /*only_trees=*/true).value();
   return std::pair(std::move(waiting), std::move(id));
 }
 

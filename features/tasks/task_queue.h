@@ -53,6 +53,7 @@ struct QueuedTask {
   std::string parent{};  // its join must be in the queue
   std::string share{};   // see ReadyIndex
   bool halted = false;   // its tree is cancelled or has used its budget, so it does not start
+  bool in_tree = false;  // it has a parent or a child, or waits for a tree
 };
 
 // No task can have the id of a join.
@@ -147,6 +148,8 @@ class TaskQueue {
   [[nodiscard]] const std::string* waiter_among(const std::set<std::string>& after,
                                                 const std::string& id) const;
   void set_halted(const std::string& id, bool halted);
+  // REQUIRES: it is held.
+  void set_in_tree(const std::string& id) { tasks_.at(id).task.in_tree = true; }
   [[nodiscard]] bool contains(std::string_view id) const { return tasks_.contains(id); }
   [[nodiscard]] std::size_t size() const { return tasks_.size(); }
 
@@ -171,7 +174,7 @@ class TaskQueue {
   // The next one of which the key matches, for who can do it. Nothing: none is ready.
   [[nodiscard]] std::optional<std::string> next(std::string_view pattern,
                                                 const std::set<std::string>& can, Instant now,
-                                                bool only_spawned = false);
+                                                bool only_trees = false);
   // Of the tasks that a pause or a rate keeps from the worker, one that can start first, or null.
   [[nodiscard]] const QueuedTask* held_back(const WaitingClaim& worker, Instant now);
 
@@ -188,8 +191,8 @@ class TaskQueue {
   // Removes a worker from the line, and returns it with its next task. No earlier worker could
   // take that task.
   [[nodiscard]] std::optional<std::pair<WaitingClaim, std::string>> next_in_line(Instant now);
-  // The same among spawned tasks, at a cost of one search for each distinct demand.
-  [[nodiscard]] std::optional<std::pair<WaitingClaim, std::string>> next_spawned_in_line(
+  // The same among the tasks of trees, at a cost of one search for each distinct demand.
+  [[nodiscard]] std::optional<std::pair<WaitingClaim, std::string>> next_of_trees_in_line(
       Instant now);
   // Of a task that is not before a time, or of the patience of somebody in line; never: neither.
   [[nodiscard]] Instant next_wake() const;
@@ -208,7 +211,7 @@ class TaskQueue {
   // Passes on whether a task is stuck or settled. Returns the others whose stuck() has changed.
   std::vector<std::string> spread_stuck(Slot& from);
   [[nodiscard]] static Kind kind_of(const Slot& slot) {
-    return {slot.task.group, slot.task.needs, !slot.task.parent.empty()};
+    return {slot.task.group, slot.task.needs, slot.task.in_tree};
   }
   void join_group(const Slot& slot);
   void leave_group(const Slot& slot);

@@ -35,6 +35,11 @@ SETUP = {
     **{f"schedule_{verb}": [{"op": "schedule_add", "name": "nightly", "task": "t", "every": "1d"}]
        for verb in ("remove", "pause", "resume", "run")},
     "task_done": TASK, "task_fail": TASK,
+    **{f"task_{verb}": [{"op": "task_add", "task_id": "plan", "title": "plan"},
+                        {"op": "task_claim", "of": "plan"}]
+       for verb in ("spawn", "charge", "set_step")},
+    **{f"task_{verb}": [{"op": "task_add", "task_id": "plan", "title": "plan"}]
+       for verb in ("budget", "tree")},
     "task_retry": [{"op": "task_add", "task_id": "upload", "title": "upload"},
                    {"op": "task_claim", "of": "upload"},
                    {"op": "task_fail", "task_id": "upload", "retry": False}],

@@ -394,6 +394,15 @@ BOOST_AUTO_TEST_CASE(who_writes_unseen_takes_nothing_away) {
   BOOST_TEST((tried(SetAddOp{{"elm"}}) == Code::kCommitted));
 }
 
+BOOST_AUTO_TEST_CASE(a_producer_cannot_charge_another_agents_task) {
+  AccessBench bench(rules({rule({"*"}, {Act::kRead, Act::kWrite}), rule({"a"}, {Act::kClaim})}));
+  BOOST_REQUIRE(bench.write("boss", bench.boss, 1, "~task/t", R"({"title":"t"})").changed);
+  const std::string charge = R"({"amount":1,"state":"charge"})";
+  BOOST_TEST((bench.write("b", bench.b, 1, "~task/t", charge).code == Code::kDenied));
+  BOOST_TEST((bench.write("a", bench.a, 1, "~task/t", charge).code == Code::kDenied));
+  BOOST_TEST(bench.write("boss", bench.boss, 2, "~task/t", charge).changed);
+}
+
 // It would close what he can't cancel.
 BOOST_AUTO_TEST_CASE(who_may_not_cancel_a_proposal_does_not_supersede_it) {
   AccessBench bench(rules({rule({"boss"}, {Act::kRead, Act::kWrite, Act::kPropose}),

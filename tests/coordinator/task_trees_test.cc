@@ -74,15 +74,15 @@ BOOST_FIXTURE_TEST_CASE(a_retry_gets_the_same_child_and_one_attempt_cannot_reuse
   add("r", R"(,"priority":5,"fair":"acme")");
   const ClaimResult first = start("r");
   BOOST_TEST(spawn(first, "x", R"(,"body":1)").changed);
-  BOOST_TEST(spawn(first, "x", R"(,"body":1)").code == Code::kCommitted);
-  BOOST_TEST(spawn(first, "x", R"(,"body":2)").code == Code::kConflict);
+  BOOST_TEST((spawn(first, "x", R"(,"body":1)").code == Code::kCommitted));
+  BOOST_TEST((spawn(first, "x", R"(,"body":2)").code == Code::kConflict));
   fail(first);
-  BOOST_TEST(spawn(first, "late").reason == Reason::kStaleToken);
+  BOOST_TEST((spawn(first, "late").reason == Reason::kStaleToken));
   const Outcome again = spawn(start("r"), "x", R"(,"body":2)");
   BOOST_TEST((again.code == Code::kCommitted && !again.changed));
   BOOST_TEST((task("r.x").body == Json(1) && task("r.x").priority == 5));
   BOOST_TEST(task("r.x").fair == "acme");
-  BOOST_TEST(put_json("a", key("r.y"), R"({"parent":"r","title":"t"})").code == Code::kRejected);
+  BOOST_TEST((put_json("a", key("r.y"), R"({"parent":"r","title":"t"})").code == Code::kRejected));
 }
 
 BOOST_AUTO_TEST_CASE(different_children_have_different_valid_ids) {
@@ -121,7 +121,7 @@ BOOST_FIXTURE_TEST_CASE(a_child_that_would_wait_for_itself_is_refused, TreeBench
   add("publish", R"(,"after":["report"])");
   const ClaimResult root = start("r");
   for (const char* fields : {R"(,"after_tree":["r"])", R"(,"after":["publish"])"})
-    BOOST_TEST(spawn(root, "x", fields).code == Code::kRejected);
+    BOOST_TEST((spawn(root, "x", fields).code == Code::kRejected));
   BOOST_TEST(spawn(root, "x", R"(,"after":["r"])").changed);
   BOOST_TEST(spawn(root, "y", R"(,"after_tree":["r.x"])").changed);
 }
@@ -134,7 +134,7 @@ BOOST_FIXTURE_TEST_CASE(a_tree_has_a_limited_depth, TreeBench) {
     BOOST_REQUIRE(spawn(parent, "x").changed);
     done(parent);
   }
-  BOOST_TEST(spawn(start(id), "x").code == Code::kRejected);
+  BOOST_TEST((spawn(start(id), "x").code == Code::kRejected));
 }
 
 BOOST_FIXTURE_TEST_CASE(the_creator_cancels_all_descendants_and_what_waits_for_them, TreeBench) {
@@ -144,19 +144,19 @@ BOOST_FIXTURE_TEST_CASE(the_creator_cancels_all_descendants_and_what_waits_for_t
   kill("r.0");
   const ClaimResult running = start("r.1");
   BOOST_TEST(spawn(running, "0", R"(,"after":["r.1"])").changed);
-  BOOST_TEST(write("c", {task_key("r"), {}, DeleteOp{}, {}}).code == Code::kDenied);
+  BOOST_TEST((write("c", {task_key("r"), {}, DeleteOp{}, {}}).code == Code::kDenied));
   BOOST_TEST(cancel("r").changed);
   with_restart(*this, [&](TreeBench& bench) {
     for (const char* id : {"r.0", "r.1", "r.2", "r.1.0", "report"})
       BOOST_TEST((bench.task(id).state == TaskState::kCancelled), id);
-    BOOST_TEST(bench.put_json("a", key("late"), R"({"title":"t","after_tree":["r"]})").code ==
-               Code::kRejected);
+    BOOST_TEST((bench.put_json("a", key("late"), R"({"title":"t","after_tree":["r"]})").code ==
+                Code::kRejected));
     BOOST_TEST(!bench.starts("tidy"));
   });
-  BOOST_TEST(spawn(running, "1").reason == Reason::kClosed);
+  BOOST_TEST((spawn(running, "1").reason == Reason::kClosed));
   BOOST_TEST(work(running, "cleaned", "1").changed);
   BOOST_TEST(charge(running, "0.5").changed);
-  BOOST_TEST(report("b", running, R"({"state":"done"})").reason == Reason::kClosed);
+  BOOST_TEST((report("b", running, R"({"state":"done"})").reason == Reason::kClosed));
   BOOST_TEST(dependency_outcomes(start("tidy").task.value().bytes).at("r").state == "cancelled");
 }
 
@@ -164,7 +164,7 @@ BOOST_FIXTURE_TEST_CASE(a_cancelled_branch_lets_the_rest_of_its_tree_end, TreeBe
   grow("r", 2);
   add("report", R"(,"after_tree":["r"])");
   add("other", R"(,"after":["r.0"])");
-  BOOST_TEST(cancel("r.0").code == Code::kConflict);
+  BOOST_TEST((cancel("r.0").code == Code::kConflict));
   BOOST_TEST(cancel("r.0", true).changed);
   complete("r.1");
   BOOST_TEST(starts("report"));
@@ -175,7 +175,7 @@ BOOST_FIXTURE_TEST_CASE(nothing_starts_while_a_large_tree_is_cancelled_in_slices
   BOOST_TEST(cancel("r").changed);
   BOOST_TEST((task("r.0").state == TaskState::kOpen));
   with_restart(*this, [](TreeBench& bench) {
-    BOOST_TEST(bench.take("b", "~task/*").code == Code::kNotFound);
+    BOOST_TEST((bench.take("b", "~task/*").code == Code::kNotFound));
     bench.pass(100);
     BOOST_TEST((bench.task("r.0").state == TaskState::kCancelled));
   });
@@ -188,13 +188,13 @@ BOOST_FIXTURE_TEST_CASE(a_used_budget_starts_nothing_until_it_is_raised, TreeBen
   BOOST_TEST(charge(first, "0.1").changed);
   fail(first);
   BOOST_TEST(charge(first, "0.2").changed);
-  BOOST_TEST(charge(first, "-1").code == Code::kRejected);
+  BOOST_TEST((charge(first, "-1").code == Code::kRejected));
   BOOST_TEST(spawn(second, "0").changed);
   done(second);
   with_restart(*this, [](TreeBench& bench) {
     BOOST_TEST(bench.take("b", "~task/*").held_back);
-    BOOST_TEST(bench.put_json("b", key("r"), R"({"amount":9,"state":"budget"})").code ==
-               Code::kDenied);
+    BOOST_TEST(
+        (bench.put_json("b", key("r"), R"({"amount":9,"state":"budget"})").code == Code::kDenied));
     BOOST_TEST(bench.set_budget("r", "0.30000000001").changed);
     BOOST_TEST((bench.starts("r.0") && bench.starts("r.1.0")));
   });
@@ -232,13 +232,13 @@ BOOST_FIXTURE_TEST_CASE(a_step_reaches_the_next_attempt_and_begins_only_once, Tr
   add("r");
   const ClaimResult first = start("r");
   BOOST_TEST(step(first, R"("started":"one",)").changed);
-  BOOST_TEST(step(first, R"("started":"one",)").code == Code::kCommitted);
+  BOOST_TEST((step(first, R"("started":"one",)").code == Code::kCommitted));
   fail(first);
   const ClaimResult second = start("r");
-  BOOST_TEST(step(first, R"("result":1,)").reason == Reason::kStaleToken);
-  BOOST_TEST(step(second, R"("started":"two",)").code == Code::kConflict);
+  BOOST_TEST((step(first, R"("result":1,)").reason == Reason::kStaleToken));
+  BOOST_TEST((step(second, R"("started":"two",)").code == Code::kConflict));
   BOOST_TEST(step(second, R"("result":2,)").changed);
-  BOOST_TEST(step(second, R"("result":3,)").code == Code::kConflict);
+  BOOST_TEST((step(second, R"("result":3,)").code == Code::kConflict));
   fail(second);
   with_restart(*this, [](TreeBench& bench) {
     const ClaimResult third = bench.start("r");
@@ -266,13 +266,13 @@ BOOST_FIXTURE_TEST_CASE(an_attempt_writes_until_it_is_lost_or_replaced, TreeBenc
   fail(failed);
   BOOST_TEST(work(failed, "k", "1").changed);
   const ClaimResult lost = start("r");
-  BOOST_TEST(work(failed, "k", "2").reason == Reason::kStaleToken);
+  BOOST_TEST((work(failed, "k", "2").reason == Reason::kStaleToken));
   pass(lost.ttl_millis + 1'000);
   with_restart(*this, [&](TreeBench& bench) {
     for (const ClaimResult& attempt : {failed, lost}) {
-      BOOST_TEST(bench.work(attempt, "k", "3").reason == Reason::kStaleToken);
-      BOOST_TEST(bench.work(attempt, key("next"), R"({"title":"t"})").reason ==
-                 Reason::kStaleToken);
+      BOOST_TEST((bench.work(attempt, "k", "3").reason == Reason::kStaleToken));
+      BOOST_TEST(
+          (bench.work(attempt, key("next"), R"({"title":"t"})").reason == Reason::kStaleToken));
     }
   });
   const ClaimResult last = start("r");
@@ -342,12 +342,34 @@ BOOST_AUTO_TEST_CASE(a_full_swarm_starts_no_new_tree_but_finishes_the_started_on
   TreeBench bench(options);
   bench.add("new", R"(,"priority":-1)");
   bench.grow("r", 2);
+  bench.add("report", R"(,"after_tree":["r"])");
+  bench.add("crashed");
+  const ClaimResult crashed = bench.start("crashed");
+  BOOST_REQUIRE(bench.spawn(crashed, "0").changed);
+  bench.fail(crashed);
   const ClaimResult filler = bench.start("r.0");
   const std::string large = '"' + std::string(200'000, 'x') + '"';
   for (int n = 0; n < 12; ++n) BOOST_REQUIRE(bench.work(filler, std::to_string(n), large).changed);
-  BOOST_TEST(bench.take("c", "~task/new").code == Code::kUnavailable);
+  BOOST_TEST((bench.take("c", "~task/new").code == Code::kUnavailable));
   BOOST_TEST(bench.spawn(filler, "0").changed);
-  BOOST_TEST(bench.next() == "r.1");
+  const std::string step =
+      R"({"name":"s","result":")" + std::string(1'000, 'x') + R"(","state":"step"})";
+  BOOST_TEST((bench.put_json("a", TreeBench::key("new"), step).reason == Reason::kStateFull));
+  --bench.seqs["a"];
+  BOOST_TEST(bench.work(filler, filler.pattern, step).changed);
+  bench.done(filler);
+  with_restart(
+      bench,
+      [](TreeBench& one) {
+        for (const char* id : {"crashed", "r.1", "r.0.0", "report"}) one.done(one.start(id));
+      },
+      options);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_wait_for_the_name_of_a_join_is_refused, TreeBench) {
+  BOOST_REQUIRE(put_json("a", "~task/group/*", std::string(kPauseReport)).changed);
+  await_tasks({"group/*"});
+  BOOST_TEST((to<ErrorReply>("c") != nullptr && to<ErrorReply>("c")->code == Code::kRejected));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

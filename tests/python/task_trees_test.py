@@ -31,7 +31,7 @@ class TaskTrees(program.Case):
         self.ada = self.enterContext(waggle.Agent("ada", self.endpoint, timeout=PATIENCE))
 
     def tree(self, root: str, **options: bool) -> list[dict]:
-        return self.ada.task_tree(root, **options)["result"]["tasks"]
+        return self.ada.task_tree(root, **options).tasks
 
     def replace(self, task: waggle.Task) -> None:
         self.out("claim", "release", task.pattern, "--token", str(task.token))
@@ -92,7 +92,7 @@ class TaskTrees(program.Case):
 
     def test_replaced_work_is_fenced_in_every_kind_of_write(self) -> None:
         self.ada.task_add("t", task_id="t")
-        other = self.enterContext(waggle.Agent("bob", self.endpoint, timeout=PATIENCE))
+        other = self.enterContext(waggle.Agent("bob", self.endpoint.removeprefix("tcp://"), timeout=PATIENCE))
         elsewhere = self.enterContext(waggle.Agent("bob", self.endpoint, swarm="other"))
         pool = self.enterContext(ThreadPoolExecutor())
         with (self.assertLogs("waggle"), self.assertRaises(waggle.Denied),
@@ -105,10 +105,10 @@ class TaskTrees(program.Case):
                         lambda: self.ada.patch("doc", {"a": 2}), lambda: self.ada.task_add("next"),
                         lambda: self.ada.put("large", b"x" * 2_000_000),
                         lambda: self.ada.message_send("bob", "hi"),
-                        lambda: self.ada.node_create("notes", content="x"),
+                        lambda: self.ada.node_create("notes", "n", content="x"),
                         lambda: self.ada.delete_prefix("doc"),
                         lambda: pool.submit(task.agent.put, "k", 1).result(),
-                        lambda: pool.submit(task.agent.counter("count").add, 1).result(),
+                        lambda: pool.submit(task.agent.counter("count").increment, 1).result(),
                         lambda: task.spawn("child", name="0")):
                     self.assertRaises(waggle.Denied, write)
             task.charge("0.5")
@@ -152,7 +152,7 @@ class TaskTrees(program.Case):
                 self.assertEqual(await eve.work(work), {"done": 1, "cancelled": 1})
                 [waited] = (await eve.task_wait("r", tree=True)).tasks
                 self.assertEqual((waited["state"], waited["spent"]), ("cancelled", 0.01))
-                await eve.clear()
+                await eve.clear(yes=True)
                 ended.set()
                 await later[0]
 

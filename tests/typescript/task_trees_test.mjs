@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PATIENCE, scenario } from "./fixture.mjs";
+import { PATIENCE, scenario, until } from "./fixture.mjs";
 
 await scenario("a retry skips its steps, and gets the same children", async (swarm) => {
   const ada = await swarm.agent("ada");
@@ -37,6 +37,20 @@ await scenario("charges and steps count once through a kill of the server", asyn
   };
   assert.deepEqual(await ada.work(work, { ttl: PATIENCE }), { done: 1 });
   assert.equal((await ada.taskShow("r")).cost, 2);
+  swarm.errors.splice(0);
+});
+
+await scenario("a charge counts after an outage that has ended its claim", async (swarm) => {
+  const ada = await swarm.agent("ada", { timeout: "2s" });
+  await ada.taskAdd("plan", { task_id: "r" });
+  const work = async (task) => {
+    await swarm.kill();
+    await Promise.all([task.charge(1), task.charge(2)]);
+  };
+  await assert.rejects(ada.nextTask(work, { ttl: "2s" }));
+  await swarm.serve();
+  const client = swarm.client();
+  await until(async () => (await client.taskShow("r")).cost === 3);
   swarm.errors.splice(0);
 });
 

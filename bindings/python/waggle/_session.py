@@ -122,7 +122,7 @@ class Session:
         # By claim pattern. Each is told the outcome if the application reports that task itself.
         self.open_tasks: dict[str, Callable[[str], None]] = {}
         self.id = self.native.id()
-        self.place = options["endpoint"], options["swarm"]
+        self.place = _native.canonical_coordinator(options["endpoint"]), options["swarm"]
         self.has_data = bool(options["data"])
         self.unstored: WaggleError | None = None  # of a nowait write, until wait_stored() raises it
         self._loss_key = object()  # outlives the session in _lifetime.losses

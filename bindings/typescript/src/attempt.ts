@@ -85,7 +85,7 @@ export class Attempt {
       place: this.options.place,
       attempt: `${this.grant.task_id}@${this.grant.token}`,
     } as Fence;
-    const calls = new WorkCalls(this.agent, this.grant, scope);
+    const calls = new WorkCalls(this.agent, this.grant, scope, this.options);
     let task: Task<Body> | undefined;
     try {
       const prepared = await this.taskFor<Body>(scope, fence, calls);

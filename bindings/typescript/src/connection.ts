@@ -54,7 +54,8 @@ export class Connection {
     const all = [options.url]
       .flat()
       .map((url) => new Transport(url, options.token, options.swarm, this.link));
-    this.place = `${options.url} ${options.swarm ?? options.token}`;
+    const address = String(options.url).replaceAll("//localhost", "//127.0.0.1");
+    this.place = `${address.replace(/\/+$/, "")} ${options.swarm ?? options.token}`;
     this.extension = () => (options.timeout ? 0 : this.link.timeLeft(this.timeout));
     this.servers = new Servers(all, this.timeout, this.closed);
     const limit = options.longRequests ?? (IN_BROWSER ? LONG_REQUESTS_IN_BROWSERS : Infinity);

@@ -1,6 +1,6 @@
 // The calls that a task's work makes on its own task. Each is safe to repeat after an outage.
 
-import { backOff, ignore, type Signal } from "./cancellation.js";
+import { abortable, backOff, Scope, type Signal } from "./cancellation.js";
 import {
   Conflict,
   isTemporary,
@@ -36,12 +36,15 @@ export class WorkCalls implements TaskCalls {
   private charges = 0;
   private lastCharge: Promise<unknown> = Promise.resolve();
   private readonly pending = new Set<Promise<unknown>>();
+  /** Aborted when the work has been stopped during an outage. Its charges are still sent. */
+  private readonly abandoned = new Scope();
 
   /** `stopped` ends the retries. */
   constructor(
     private readonly agent: Operations,
     private readonly grant: Replies["task_claim"],
     private readonly stopped: Signal,
+    private readonly connection: { closed: Signal; report: (error: unknown) => void },
   ) {}
 
   /** Waits for the calls that the work has not awaited, and fails if one of them does. */
@@ -59,10 +62,12 @@ export class WorkCalls implements TaskCalls {
   async charge(amount: Arguments["task_charge"]["amount"]): Promise<void> {
     const { task_id, token } = this.grant;
     const args = { task_id, amount, token, number: ++this.charges };
-    const earlier = this.lastCharge;
-    const charged = this.persist(() => earlier.then(() => this.agent.call("task_charge", args)));
-    this.lastCharge = charged.catch(ignore);
-    await charged;
+    const { closed, report } = this.connection;
+    const charged = this.lastCharge.then(() =>
+      this.repeat(() => this.agent.call("task_charge", args), closed),
+    );
+    this.lastCharge = charged.catch((error) => this.abandoned.aborted && report(error));
+    await this.track(abortable(charged, this.abandoned));
   }
 
   async step<T extends Input | void>(
@@ -100,17 +105,23 @@ export class WorkCalls implements TaskCalls {
   }
 
   private persist<T>(call: () => Promise<T>): Promise<T> {
-    const repeat = async () => {
-      for (let failures = 1; ; failures++) {
-        try {
-          return await call();
-        } catch (error) {
-          if (!isTemporary(error) || this.stopped.aborted) throw error;
-        }
-        await backOff(failures, this.stopped);
+    return this.track(this.repeat(call, this.stopped));
+  }
+
+  private async repeat<T>(call: () => Promise<T>, until: Signal): Promise<T> {
+    for (let failures = 1; ; failures++) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!isTemporary(error) || until.aborted) throw error;
+        if (this.stopped.aborted) this.abandoned.abort(error);
       }
-    };
-    const answered: Promise<T> = repeat().finally(() => this.pending.delete(answered));
+      await backOff(failures, until);
+    }
+  }
+
+  private track<T>(call: Promise<T>): Promise<T> {
+    const answered: Promise<T> = call.finally(() => this.pending.delete(answered));
     this.pending.add(answered);
     return answered;
   }

@@ -195,9 +195,13 @@ class LongTasks(program.Case):
         self.assertEqual([task["state"] for task in ended], ["done", "dead", "done"])
 
     def test_a_worker_that_cannot_report_stops(self) -> None:
-        self.serve_with_rules(("~task/*", ["write", "claim"]))
+        self.serve_with_rules(("~task/*", ["write", "claim"]), ("probe", ["write", "read"]))
         self.add("a")
-        done = self.expect(7, "task", "run", "--of", "a", "--", "echo", "ran")
+        revoke = """sed -i 's/"write", //' "$1"
+            while "$0" state put probe 1 > /dev/null 2>&1; do sleep 0.1; done
+            echo ran"""
+        done = self.expect(7, "task", "run", "--of", "a", "--", "sh", "-c", revoke,
+                           program.PROGRAM, self.directory / "rules.toml")
         self.assertEqual(done.stdout, "ran\n")
         self.assertIn("cannot report the outcome", done.stderr)
 

@@ -102,6 +102,51 @@ BOOST_AUTO_TEST_CASE(what_comes_after_others_waits_until_they_are_done) {
   queue.check_invariants();
 }
 
+BOOST_AUTO_TEST_CASE(shares_take_turns_however_many_groups_they_use) {
+  struct Share {
+    std::size_t running = 0;
+    std::size_t last_start = 0;
+  };
+  for (const std::uint64_t groups : {3U, 200U}) {
+    Prng random(groups);
+    Queue queue;
+    std::vector<QueuedTask> waiting;
+    std::vector<QueuedTask> running;
+    std::map<std::string, Share> shares;
+    for (std::uint64_t n = 0; n < 600; ++n) {
+      waiting.push_back({.id = std::to_string(n),
+                         .needs = {},
+                         .priority = n >= 3 && random.below(4) == 0 ? 1 : 0,
+                         .added = Revision(n + 1),
+                         .after = {},
+                         .group = std::to_string(random.below(groups)),
+                         .concurrency = 1,
+                         .share = std::to_string(n % 3)});
+      queue.add(waiting.back(), Instant{0});
+      shares[waiting.back().share].last_start = n % 3;
+    }
+    const auto rank = [&](const QueuedTask& task) {
+      const Share& share = shares[task.share];
+      return std::tuple(std::ranges::contains(running, task.group, &QueuedTask::group),
+                        -task.priority, share.running, share.last_start, task.added);
+    };
+    for (std::size_t turn = 3; !waiting.empty(); ++turn) {
+      const auto first = std::ranges::min_element(waiting, {}, rank);
+      if (running.size() > random.below(40) || std::get<0>(rank(*first))) {
+        const auto ended = running.begin() + static_cast<int>(random.below(running.size()));
+        queue.finish(ended->id, true);
+        --shares[ended->share].running;
+        running.erase(ended);
+        continue;
+      }
+      BOOST_REQUIRE_EQUAL(queue.take(), first->id);
+      shares[first->share] = {shares[first->share].running + 1, turn};
+      running.push_back(*first);
+      waiting.erase(first);
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(what_was_given_back_for_a_time_waits_for_it) {
   Queue queue;
   queue.put("a");
