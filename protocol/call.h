@@ -58,7 +58,8 @@ struct AccessNote {
 // Does nothing to a command that gets no answer.
 void set_request(Command& command, RequestId request);
 struct TaskAttempt;
-// Makes a durable write part of the attempt, unless it names one already.
+// Makes a durable write part of the attempt, unless it names one already, and also a wait for
+// trees.
 void set_attempt(Command& command, const TaskAttempt& attempt);
 
 }  // namespace waggle

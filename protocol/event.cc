@@ -34,6 +34,8 @@ void set_request(Command& command, RequestId request) {
 
 void set_attempt(Command& command, const TaskAttempt& attempt) {
   if (!attempt) return;
+  if (auto* wait = get_if<AwaitCommand>(&command); wait != nullptr && wait->query.trees)
+    wait->query.enclosing = attempt.token;
   visit_alternative(
       [&](auto& one) {
         if constexpr (requires { one.attempt.task; })

@@ -12,6 +12,8 @@ namespace waggle {
 inline constexpr const char* kTaskVariable = "WAGGLE_TASK";
 inline constexpr const char* kTaskTokenVariable = "WAGGLE_TASK_TOKEN";
 inline constexpr const char* kTaskSwarmVariable = "WAGGLE_TASK_SWARM";
+// Names a file in which `task step` lists the steps that this attempt has passed.
+inline constexpr const char* kTaskStepsVariable = "WAGGLE_TASK_STEPS";
 
 // The same text for all spellings of the addresses, such as localhost:4600 and
 // tcp://127.0.0.1:4600.

@@ -66,7 +66,7 @@ COORDINATOR_ORDER = """
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher claims/finished_requests claims/claim_service claims/claim_commits
     claims/claim_taking claims/claim_holders services/restores tasks/task_service
-    tasks/task_writes tasks/task_marks tasks/task_expiry
+    tasks/task_writes tasks/task_marks tasks/task_expiry tasks/task_spawning tasks/task_steps
     tasks/task_assignment tasks/task_cancellation tasks/task_groups proposals/proposal_service
     mail/mailboxes mail/mail_service services/wait_service
     services/conflict_inbox services/conflict_service values/value_service
@@ -84,6 +84,7 @@ COORDINATOR_ORDER = """
     rounds/round_request rounds/round_report schedules/cron schedules/schedule_document
     schedules/scheduler schedules/schedule_service rounds/round_committer rounds/round_notes
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
+    inspection/task_views
     inspection/worker_views
     inspection/tree_views inspection/wait_graph inspection/diagnosis inspection/group_findings
     inspection/task_findings inspection/claim_findings inspection/team_findings

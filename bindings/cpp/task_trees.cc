@@ -24,6 +24,10 @@ Result<std::string> amount_report(const char* kind, std::string_view amount) {
       [&](const Json& number) { return cli::task_amendment(kind, {{"amount", number}}); });
 }
 
+std::unexpected<WorkFailure> step_failure(const std::string& name, const std::string& problem) {
+  return std::unexpected(WorkFailure{"the step '" + name + "' " + problem, /*retry=*/false});
+}
+
 }  // namespace
 
 Expected<void> TaskBoard::commit_for(const HeldTask& task, const WriteGroup& write) {
@@ -61,6 +65,23 @@ Expected<void> TaskBoard::set_budget(std::string_view id, std::string_view amoun
 std::expected<std::string, WorkFailure> TaskBoard::step(const HeldTask& task,
                                                         const std::string& name,
                                                         const StepWork& work, StepRuns runs) {
+  RunningTasks& running = agent_.running_tasks();
+  if (!running.enter_step(task.token, name))
+    return step_failure(name, "is used twice; give each step its own name");
+  // After a failure or an exception, the work may try the step again.
+  try {
+    std::expected<std::string, WorkFailure> result = run_step(task, name, work, runs);
+    if (!result) running.forget_step(task.token, name);
+    return result;
+  } catch (...) {
+    running.forget_step(task.token, name);
+    throw;
+  }
+}
+
+std::expected<std::string, WorkFailure> TaskBoard::run_step(const HeldTask& task,
+                                                            const std::string& name,
+                                                            const StepWork& work, StepRuns runs) {
   if (const auto stored = task.steps_json.find(name); stored != task.steps_json.end())
     return stored->second;
   const auto store = [&](Json::Object fields) -> std::expected<void, WorkFailure> {
@@ -77,16 +98,20 @@ std::expected<std::string, WorkFailure> TaskBoard::step(const HeldTask& task,
                     .retry = code != StatusCode::kConflict && code != StatusCode::kRejected,
                     .may_have_happened = starts && code == StatusCode::kConflict});
   };
-  if (runs == StepRuns::kOnce)
-    if (auto started = store({{"started", to_hex(random_seed())}}); !started)
-      return std::unexpected(std::move(started.error()));
+  if (agent_.running_tasks().stop_token(task.token).stop_requested())
+    return std::unexpected(WorkFailure{"the work has to stop"});
+  // Either write also verifies that the attempt has not ended.
+  if (auto begun =
+          runs == StepRuns::kOnce ? store({{"started", to_hex(random_seed())}}) : store({});
+      !begun)
+    return std::unexpected(std::move(begun.error()));
   std::expected<std::string, WorkFailure> result = work();
   if (!result) {
     if (runs == StepRuns::kOnce && result.error().throttled) (void)store({});
     return result;
   }
   const Result<Json> value = result->empty() ? Json() : parse_json_document(*result);
-  if (!value) return std::unexpected(WorkFailure{value.error().text, /*retry=*/false});
+  if (!value) return step_failure(name, "must return JSON: " + value.error().text);
   return store({{"result", *value}}).transform([&] { return to_json(*value); });
 }
 

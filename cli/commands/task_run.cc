@@ -179,7 +179,7 @@ class TaskWorker {
     return input.dump();
   }
 
-  [[nodiscard]] Environment environment_for(const Result<Task>& task) const {
+  [[nodiscard]] Environment environment_for(const Result<Task>& task, int steps_file) const {
     Environment environment;
     if (line_.arguments.has("as"))
       environment = holder_environment(name_.value(), !config_.key.empty());
@@ -187,6 +187,8 @@ class TaskWorker {
     environment.emplace_back(kTaskSwarmVariable, config_.swarm);
     environment.emplace_back("WAGGLE_ATTEMPT", std::to_string(attempt_.earlier_failures + 1));
     environment.emplace_back(kTaskTokenVariable, std::to_string(run_.token().value()));
+    environment.emplace_back(kTaskStepsVariable,
+                             fmt::format("/proc/{}/fd/{}", getpid(), steps_file));
     if (task && !task->traceparent.empty())
       environment.emplace_back("TRACEPARENT", task->traceparent);
     return environment;
@@ -206,18 +208,21 @@ class TaskWorker {
     if (!text) return end_without_input(text.error());
     const bool keeps_output = line_.arguments.flag("keep_output");
     OutputCapture output(keeps_output ? limits::kTaskBytes + 1 : 0, kCapturedOutputBytes);
-    const int input = output.started() ? memory_file(*text) : -1;
+    const int steps_file = output.started() ? memory_file({}) : -1;
+    const int input = steps_file >= 0 ? memory_file(*text) : -1;
     if (input < 0) {
       fatal_exit_code_ =
           fail({Code::kInternal,
                 fmt::format("cannot pass the task to the command: {}", std::strerror(errno))},
                line_.json);
+      close(steps_file);
       return give_back();
     }
     const int code =
-        run_.run(line_.arguments.texts("command"), environment_for(claimed),
+        run_.run(line_.arguments.texts("command"), environment_for(claimed, steps_file),
                  {.input = input, .output = output.output_fd(), .errors = output.errors_fd()});
     close(input);
+    close(steps_file);
     run_.limit_requests();
     if (run_.lost()) {
       run_.confirm_stop();

@@ -1,7 +1,9 @@
 // `waggle task step`: runs a command unless an earlier attempt has stored its output.
 
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <string>
 #include <thread>
 #include <utility>
@@ -32,6 +34,19 @@ class StepRun {
       : line_(line), config_(config), attempt_(std::move(attempt)) {}
 
   int run() {
+    const char* const path = std::getenv(kTaskStepsVariable);
+    std::fstream passed(path != nullptr ? path : "", std::ios::in | std::ios::app);
+    const std::string name = Json(name_).dump();
+    for (std::string line; std::getline(passed, line);)
+      if (line == name) return fail_for_good("is used twice; give each step its own name");
+    const int code = replay_or_run();
+    passed.clear();
+    if (code == kExitDone) passed << name << '\n';
+    return code;
+  }
+
+ private:
+  int replay_or_run() {
     const Result<FoundDocument> task = persist([this](RequestClient& client) {
       return find_document(client, "task", kTaskKeys, attempt_.task, client_options(config_));
     });
@@ -42,13 +57,12 @@ class StepRun {
           result->text() != nullptr ? *result->text() : result->dump() + '\n';
       return result->is_null() || print(output) ? kExitDone : kExitFailure;
     }
-    if (line_.arguments.flag("once"))
-      if (const Status started = store("started", to_hex(random_seed())); !started)
-        return fail(started.error(), line_.json);
-    return run_command();
+    // Either write also verifies that the attempt has not ended.
+    const Status begun =
+        line_.arguments.flag("once") ? store("started", to_hex(random_seed())) : store(nullptr, {});
+    return begun ? run_command() : fail(begun.error(), line_.json);
   }
 
- private:
   int run_command() {
     const std::vector<std::string> command = line_.arguments.texts("command");
     OutputCapture capture(limits::kTaskBytes + 1, 1);
@@ -68,20 +82,36 @@ class StepRun {
     while (waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
     if (status != 0) return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
     const OutputCapture::Output output = capture.finish();
-    const Status stored =
-        output.complete && is_utf8(output.start)
-            ? store("result", output.start)
-            : failed(Code::kRejected, "the step has run, but its output is lost or is not UTF-8");
-    return stored ? kExitDone : fail(stored.error(), line_.json);
+    if (output.start.size() > limits::kTaskBytes)
+      return fail_for_good(
+          fmt::format("has run, but printed more than {} bytes", limits::kTaskBytes));
+    if (!output.complete || !is_utf8(output.start))
+      return fail_for_good("has run, but its output is lost or is not UTF-8");
+    const Status stored = store("result", output.start);
+    if (stored) return kExitDone;
+    if (stored.error().code != Code::kRejected && stored.error().code != Code::kConflict)
+      return fail(stored.error(), line_.json);
+    return fail_for_good("has run, but cannot be stored: " + stored.error().text);
+  }
+
+  // Fails the task without a retry, which would only fail in the same way.
+  int fail_for_good(std::string_view problem) {
+    const Error error{Code::kRejected, fmt::format("the step '{}' {}", printable(name_), problem)};
+    (void)write(task_failed_report(error.text, /*retry=*/false), attempt_.token);
+    return fail(error, line_.json);
   }
 
   // Without a member, the step is forgotten. Repeating either does no harm.
   Status store(const char* member, const std::string& text) {
     Json::Object fields{{"name", name_}};
     if (member != nullptr) fields[member] = text;
-    const Result<std::string> report = task_amendment("step", std::move(fields));
+    return write(task_amendment("step", std::move(fields)), {});
+  }
+
+  Status write(const Result<std::string>& report, FenceToken token) {
     if (!report) return to_status(report);
     return persist([&](RequestClient& client) -> Status {
+      client.write_under(token);
       const Result<Outcome> outcome =
           client.write({{task_key(attempt_.task), {}, PutOp{ContentType::kJson, *report}, {}}},
                        config_.timeout_millis);

@@ -75,6 +75,11 @@ Status WaitService::admit(const Session& session, AwaitQuery& query) {
                       record ? "; ended tasks are kept only within limits.ended_task_time and "
                                "limits.ended_task_bytes"
                              : ""));
+    if (query.trees && query.wait_millis > 0 && tasks_.runs_within(query.enclosing, id))
+      return failed(Code::kRejected,
+                    fmt::format("the tree of '{}' cannot end while one of its tasks waits for it; "
+                                "spawn a child that runs after the others instead",
+                                id));
   }
   return {};
 }

@@ -142,6 +142,15 @@ bool TaskService::is_in_cancelled_tree(const std::string& id) const {
   return node != nullptr && node->is_cancelled();
 }
 
+bool TaskService::runs_within(FenceToken token, const std::string& id) const {
+  const Claim* const claim = claims_.table().of_token(token);
+  if (claim == nullptr || claim->stopping || !is_task_key(claim->pattern)) return false;
+  const TaskNode* const node = trees_.find(task_id_of(claim->pattern));
+  return task_id_of(claim->pattern) == id ||
+         (node != nullptr &&
+          node->nearest([&](const auto& one) { return one.id == id; }) != nullptr);
+}
+
 std::string TaskService::awaited_slot(const std::string& id, bool tree) const {
   return tree && queue_.contains(join_of(id)) ? join_of(id) : id;
 }

@@ -121,7 +121,7 @@ std::vector<Parameter> action_parameters(const Operation& action) {
   // A model cannot upload, so it has no stubs. Each call is a caller of its own. Only a worker
   // loop, which always releases its task, has a use for the last three.
   std::erase_if(parameters, [](const Parameter& one) {
-    return one.is_cli_only || one.name == "stub" || one.name == "caller" ||
+    return one.is_cli_only || one.name == "stub" || one.name == "caller" || one.name == "final" ||
            one.name == "keep_place" || one.name == "batch" || one.name == "ahead" ||
            one.name == "survive_rejoin";
   });

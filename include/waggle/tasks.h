@@ -311,6 +311,8 @@ class TaskBoard {
                                                       bool trees);
   // Commits a write that is part of the attempt.
   Expected<void> commit_for(const HeldTask& task, const WriteGroup& write);
+  std::expected<std::string, WorkFailure> run_step(const HeldTask& task, const std::string& name,
+                                                   const StepWork& work, StepRuns runs);
   [[nodiscard]] Expected<void> fetch_results(HeldTask& task);
   Expected<void> report(std::string_view id, const std::string& json, TaskOutcome outcome);
   Expected<void> put(std::string_view id, const std::string& json);

@@ -96,7 +96,7 @@ std::vector<Operation> task_tree_rows() {
        .effect = Effect::kWrite,
        .parameters = spawn,
        .example = R"({"parent":"plan","title":"search","name":"0","token":7})",
-       .cli_example = "search --parent plan --name 0 --body bees",
+       .cli_example = "search --parent plan --name 0 --token 7",
        .cli_help = "Prints the child's id. It inherits the priority and the customer.",
        .build = build_task_spawn,
        .add_outcome = add_child_id},

@@ -37,9 +37,9 @@ SETUP = {
     "task_done": TASK, "task_fail": TASK,
     **{f"task_{verb}": [{"op": "task_add", "task_id": "plan", "title": "plan"},
                         {"op": "task_claim", "of": "plan"}]
-       for verb in ("spawn", "charge", "set_step")},
+       for verb in ("spawn", "charge")},
     **{f"task_{verb}": [{"op": "task_add", "task_id": "plan", "title": "plan"}]
-       for verb in ("budget", "tree")},
+       for verb in ("budget", "tree", "set_step")},
     "task_retry": [{"op": "task_add", "task_id": "upload", "title": "upload"},
                    {"op": "task_claim", "of": "upload"},
                    {"op": "task_fail", "task_id": "upload", "retry": False}],

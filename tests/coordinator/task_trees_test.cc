@@ -327,13 +327,14 @@ BOOST_AUTO_TEST_CASE(results_are_kept_for_their_time_after_the_end_of_the_tree) 
   bench.complete("r.0");
   bench.pass(30'000);
   bench.complete("r.1");
-  const auto check = [](TreeBench& one) {
-    one.pass(15'000);
-    BOOST_TEST(one.exists("~task/r.0"));
-    one.pass(15'000);
-    BOOST_TEST((!one.exists("~task/r.0") && !one.exists("~task/r")));
-  };
-  with_restart(bench, check, options);
+  TreeBench restarted(options, bench.stored());
+  restarted.pass(30'000);  // its clock starts where the other's did
+  for (TreeBench* one : {&bench, &restarted}) {
+    one->pass(15'000);
+    BOOST_TEST(one->exists("~task/r.0"));
+    one->pass(15'000);
+    BOOST_TEST((!one->exists("~task/r.0") && !one->exists("~task/r")));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_full_swarm_starts_no_new_tree_but_finishes_the_started_ones) {
@@ -369,7 +370,7 @@ BOOST_AUTO_TEST_CASE(a_full_swarm_starts_no_new_tree_but_finishes_the_started_on
 BOOST_FIXTURE_TEST_CASE(a_wait_for_the_name_of_a_join_is_refused, TreeBench) {
   BOOST_REQUIRE(put_json("a", "~task/group/*", std::string(kPauseReport)).changed);
   await_tasks({"group/*"});
-  BOOST_TEST((to<ErrorReply>("c") != nullptr && to<ErrorReply>("c")->code == Code::kRejected));
+  BOOST_TEST((to<QueryResult>("c") != nullptr && to<QueryResult>("c")->code == Code::kRejected));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -26,6 +26,7 @@ BOOST_AUTO_TEST_CASE(a_retry_skips_its_steps_and_a_budget_holds_back_its_childre
     const auto topic = board.step(task, "plan", [&] { return std::to_string(++asked); });
     BOOST_TEST(take(board.spawn(task, "0", {.title = "search", .body_json = topic.value()})) ==
                "r.0");
+    BOOST_TEST(!board.step(task, "plan", [] { return "1"; }).error().retry);
     const auto mail = board.step(
         task, "mail",
         [&]() -> std::expected<std::string, WorkFailure> {
@@ -62,6 +63,9 @@ BOOST_AUTO_TEST_CASE(work_that_was_replaced_writes_only_outside_its_scope) {
     BOOST_TEST(board.give_back("t").has_value());
     take(TaskBoard(*bob).claim());
     BOOST_TEST(!writes("fenced"));
+    bool ran = false;
+    BOOST_TEST(!board.step(task, "late", [&] { return std::to_string(ran = true); }).has_value());
+    BOOST_TEST(!ran);
     bool in_thread = true;
     std::jthread([&] {
       const TaskScope scope(*ada, task);

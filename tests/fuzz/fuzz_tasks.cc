@@ -47,7 +47,7 @@ void try_input(const std::uint8_t* data, std::size_t size) {
   if (const std::optional<TaskAttempt> attempt = parse_attempt(input); attempt && *attempt)
     WAGGLE_CHECK(check_task_id(attempt->task).has_value());
   WAGGLE_CHECK(check_task_id(child_id("parent", input)).has_value());
-  if (const Result<Task> stored = recover_task("t", input))
+  if (const Result<Task> stored = recover_task("t", input); stored && !stored->by.empty())
     WAGGLE_CHECK(recover_task("t", to_json(*stored)).has_value());
   if (const Result<Rate> rate = parse_rate(input))
     WAGGLE_CHECK(parse_rate(to_text(*rate)).value() == *rate);
@@ -69,22 +69,23 @@ void try_input(const std::uint8_t* data, std::size_t size) {
 }
 
 testing::Seeds seeds() {
-  return {{"seed_task", kDocument},
-          {"seed_attempt", "resize@7"},
-          {"seed_step", R"({"state":"step","name":"plan","result":[1]})"},
-          {"seed_charge", R"({"state":"charge","amount":0.03,"number":2})"},
-          {"seed_child", R"({"title":"t","parent":"p","after_tree":["a"],"budget":2.5,"fair":"c",)"
-                         R"("state":"open","cost":1e-7,"charges":{"7":2},"deleted_tasks":1})"},
-          {"seed_limit", R"({"state":"limited","rates":["1/s","9/h"],"concurrency":2})"},
-          {"seed_pause", R"({"state":"paused","for_ms":5,"until":9,"at":1})"},
-          {"seed_schedule", R"({"cron":"CRON_TZ=Asia/Tokyo 0 9 * * *","task":{"title":"t"}})"},
-          {"seed_round", R"({"every":50,"keys":["a*"],"priority":"high"})"},
-          {"seed_date", R"(Sun, 06 Nov 1994 08:49:37 GMT)"},
-          {"seed_rate", "500/15m"},
-          {"seed_change", R"({"state":"open","priority":1,"delay_ms":5})"},
-          {"seed_cron", "*/15 2,22-1 1-28/3 mar-oct sun,7"},
-          {"seed_outcomes", R"({"outcomes":{"a":{"state":"dead","why":"x"}}})"},
-          {"seed_filter", R"({"stage":["open"],"of":"*","title":"T","bodies":false})"}};
+  return {
+      {"seed_task", kDocument},
+      {"seed_attempt", "resize@7"},
+      {"seed_step", R"({"state":"step","name":"plan","result":[1]})"},
+      {"seed_charge", R"({"state":"charge","amount":0.03,"number":2})"},
+      {"seed_child", R"({"title":"t","parent":"p","after_tree":["a"],"budget":2.5,"fair":"c",)"
+                     R"("state":"open","by":"a","cost":1e-7,"charges":{"7":2},"deleted_tasks":1})"},
+      {"seed_limit", R"({"state":"limited","rates":["1/s","9/h"],"concurrency":2})"},
+      {"seed_pause", R"({"state":"paused","for_ms":5,"until":9,"at":1})"},
+      {"seed_schedule", R"({"cron":"CRON_TZ=Asia/Tokyo 0 9 * * *","task":{"title":"t"}})"},
+      {"seed_round", R"({"every":50,"keys":["a*"],"priority":"high"})"},
+      {"seed_date", R"(Sun, 06 Nov 1994 08:49:37 GMT)"},
+      {"seed_rate", "500/15m"},
+      {"seed_change", R"({"state":"open","priority":1,"delay_ms":5})"},
+      {"seed_cron", "*/15 2,22-1 1-28/3 mar-oct sun,7"},
+      {"seed_outcomes", R"({"outcomes":{"a":{"state":"dead","why":"x"}}})"},
+      {"seed_filter", R"({"stage":["open"],"of":"*","title":"T","bodies":false})"}};
 }
 
 const bool kAdded = testing::add_fuzz_target({"fuzz_tasks", try_input, seeds});

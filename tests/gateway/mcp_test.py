@@ -240,7 +240,7 @@ class McpTest(McpCase):
 
     def test_the_tool_list_is_small_and_portable(self):
         tools = self.request("tools/list")["tools"]
-        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 18_000)
+        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 18_200)
         for tool in tools:
             self.assertIs(tool["inputSchema"]["additionalProperties"], False)
             for name, schema in tool["inputSchema"]["properties"].items():

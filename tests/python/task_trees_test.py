@@ -1,9 +1,11 @@
 """Trees, steps and fenced work in Python."""
 
 import asyncio
+import contextvars
 import pathlib
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import program
@@ -79,20 +81,43 @@ class TaskTrees(program.Case):
         self.assertEqual(self.ada.task_wait("t").tasks[0]["result"], "sent")
 
     def test_a_step_that_cannot_be_stored_is_not_retried(self) -> None:
-        def twice(task: waggle.Task) -> None:
-            for number in range(2):
-                task.step("same", lambda number=number: number)
-
-        for work in (twice, lambda task: task.step("large", lambda: "x" * 300_000),
+        for work in (lambda task: task.step("large", lambda: "x" * 300_000),
                      lambda task: task.step("odd", object)):
             task_id = self.ada.task_add("t").task_id
             with self.assertLogs("waggle"):
                 self.ada.work(work)
             self.assertIn("cannot store the step", self.ada.task_wait(task_id).tasks[0]["why"])
 
+    def test_a_name_cannot_be_used_twice_even_if_its_result_is_stored(self) -> None:
+        runs = []
+
+        def work(task: waggle.Task) -> None:
+            with self.assertRaises(ZeroDivisionError):
+                task.step("flaky", lambda: 1 / 0)
+            with self.assertRaises(ZeroDivisionError):
+                task.step("flaky", lambda: 1 / 0)
+            for name in ("ann", "bob"):
+                task.step("mail", lambda name=name: runs.append(name), once=True)
+
+        self.ada.task_add("t", task_id="t")
+        for _ in range(2):
+            with self.assertLogs("waggle"):
+                self.assertEqual(self.ada.work(work), {"failed": 1})
+            self.assertIn("used twice", self.ada.task_wait("t").tasks[0]["why"])
+            self.ada.task_retry("t")
+        self.assertEqual(runs, ["ann"])
+
+    def test_work_cannot_wait_for_its_own_tree(self) -> None:
+        self.ada.task_add("t", task_id="r")
+        with self.ada.next_task() as task:
+            task.spawn("child", name="0")
+            self.assertRaises(waggle.Rejected, self.ada.task_wait, "r", tree=True)
+        with self.ada.next_task():
+            self.assertRaises(waggle.Rejected, self.ada.task_wait, "r", tree=True)
+
     def test_replaced_work_is_fenced_in_every_kind_of_write(self) -> None:
         self.ada.task_add("t", task_id="t")
-        other = self.enterContext(waggle.Agent("bob", self.endpoint.removeprefix("tcp://"), timeout=PATIENCE))
+        other = self.enterContext(waggle.Agent("bob", self.endpoint.removeprefix("tcp://")))
         elsewhere = self.enterContext(waggle.Agent("bob", self.endpoint, swarm="other"))
         pool = self.enterContext(ThreadPoolExecutor())
         with (self.assertLogs("waggle"), self.assertRaises(waggle.Denied),
@@ -107,16 +132,23 @@ class TaskTrees(program.Case):
                         lambda: self.ada.message_send("bob", "hi"),
                         lambda: self.ada.node_create("notes", "n", content="x"),
                         lambda: self.ada.delete_prefix("doc"),
-                        lambda: pool.submit(task.agent.put, "k", 1).result(),
-                        lambda: pool.submit(task.agent.counter("count").increment, 1).result(),
+                        lambda: pool.submit(self.ada.put, "k", 1).result(),
+                        lambda: asyncio.run(asyncio.to_thread(self.ada.put, "k", 1)),
+                        lambda: contextvars.Context().run(task.agent.counter("count").increment),
+                        lambda: task.step("late", self.fail),
                         lambda: task.spawn("child", name="0")):
                     self.assertRaises(waggle.Denied, write)
+                thread = threading.Thread(target=self.assertRaises,
+                                          args=(waggle.Denied, self.ada.put, "doc", 3))
+                thread.start()
+                thread.join()
             task.charge("0.5")
             elsewhere.put("k", 1)
             with waggle.unfenced():
                 self.ada.put("log", 1)
         self.assertEqual((self.ada.get("doc"), self.ada.get("log")), ({"a": 1}, 1))
         self.assertEqual(self.tree("t")[0]["cost"], 0.5)
+        self.assertTrue(pool.submit(self.ada.put, "k", 1).result().changed)
 
     def test_a_program_that_a_worker_starts_is_fenced(self) -> None:
         self.ada.task_add("t", task_id="t")

@@ -12,6 +12,7 @@ await scenario("a retry skips its steps, and gets the same children", async (swa
   const work = async (task) => {
     if (task.parent) return void task.charge(0.1);
     const topics = await task.step("plan", () => (runs.push("plan"), ["a", "b"]));
+    await assert.rejects(task.step("plan", assert.fail), waggle.PermanentFailure);
     const ids = await Promise.all(topics.map((name) => task.spawn("search", { name })));
     assert.deepEqual(ids, ["r.a", "r.b"]);
     const send = () => (runs.push("mail"), Promise.reject(new Error("no answer")));
@@ -23,6 +24,18 @@ await scenario("a retry skips its steps, and gets the same children", async (swa
   assert.equal(swarm.errors.splice(0).length, 1);
   assert.deepEqual(runs, ["plan", "mail"]);
   assert.equal((await ada.taskWait("r", { tree: true })).tasks[0].spent, 0.2);
+});
+
+await scenario("a task ends after the steps and spawns that it has not awaited", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("plan", { task_id: "r" });
+  await ada.nextTask((task) =>
+    ["a", "b"].forEach(async (name) => {
+      await task.step(name, () => new Promise((done) => setTimeout(done, 50)));
+      await task.spawn("search", { name });
+    }),
+  );
+  assert.equal((await ada.taskTree("r")).tasks.length, 3);
 });
 
 await scenario("charges and steps count once through a kill of the server", async (swarm) => {
@@ -69,6 +82,7 @@ await scenario("replaced work writes only where it says so", async (swarm) => {
       () => ada.update("early", () => 2),
       () => ada.putStream("k", new Blob(["x"])),
       () => ada.taskAdd("next"),
+      () => task.step("late", assert.fail),
     ])
       await assert.rejects(write, { reason: "stale_token" });
     await waggle.unfenced(() => ada.put("log", 1));

@@ -2,8 +2,11 @@
 
 import contextlib
 import contextvars
-from collections.abc import Iterator
-from typing import TypeAlias
+import functools
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, TypeAlias
 
 Place: TypeAlias = tuple[str, str]  # a coordinator and a swarm
 
@@ -13,8 +16,8 @@ class Fence:
         """Without a place, it lifts the fences of all swarms."""
         self.place = place
         self.attempt = attempt
-        # An asyncio task can outlive the work whose context it copied. Once the task is done, no
-        # attempt can follow.
+        # A thread or an asyncio task can outlive the work that started it. Once the task is done,
+        # no attempt can follow.
         self.applies = True
 
     @contextlib.contextmanager
@@ -28,6 +31,40 @@ class Fence:
 
 
 _fences = contextvars.ContextVar[tuple[Fence, ...]]("fences", default=())  # the innermost first
+
+
+def _call_with(fences: tuple[Fence, ...], function: Callable[..., Any], /, *args: Any,
+               **kwargs: Any) -> Any:
+    outer = _fences.set(fences)
+    try:
+        return function(*args, **kwargs)
+    finally:
+        _fences.reset(outer)
+
+
+@functools.cache
+def follow_threads() -> None:
+    """From now on, new threads and the jobs of thread pools inherit their creator's fences.
+
+    Python does not pass on context variables there, so this wraps the two methods.
+    """
+    start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+
+    @functools.wraps(start)
+    def start_fenced(thread: Any) -> None:
+        if (fences := _fences.get()) and not thread.name.startswith("waggle-"):
+            thread.run = functools.partial(_call_with, fences, thread.run)
+        start(thread)
+
+    @functools.wraps(submit)
+    def submit_fenced(pool: Any, /, *args: Any, **kwargs: Any) -> Any:
+        if not (fences := _fences.get()):
+            return submit(pool, *args, **kwargs)
+        # The pool may start a thread, which will also run the jobs of others.
+        return _call_with((), submit, pool, _call_with, fences, *args, **kwargs)
+
+    setattr(threading.Thread, "start", start_fenced)
+    setattr(ThreadPoolExecutor, "submit", submit_fenced)
 
 
 def current_attempt(place: Place) -> str | None:

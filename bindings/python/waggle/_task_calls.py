@@ -31,21 +31,40 @@ class TaskCalls:
     def step(self, name: str, function: Callable[[], Any], once: bool) -> Any:
         if inspect.iscoroutinefunction(function):
             raise Rejected("a coroutine function needs an AsyncAgent")
-        if "result" in (stored := self._task._steps.get(name, {})):
-            return stored["result"]
-        if once:
+        with self._naming(name):
+            if "result" in (stored := self._task._steps.get(name, {})):
+                return stored["result"]
             with _beginning():
-                self._set_step(name, started=uuid.uuid4().hex)
+                self._begin(name, once)
+            try:
+                result = function()
+            except Throttled:
+                if once:
+                    self._set_step(name, forget=True)
+                raise
+            with _storing(name):
+                result = json.loads(to_json(result))
+                self._set_step(name, result=result)
+            return result
+
+    @contextlib.contextmanager
+    def _naming(self, name: str) -> Iterator[None]:
+        """An attempt uses a name once, but may try a step again that has failed."""
+        use = object()
+        if self._task._used_steps.setdefault(name, use) is not use:
+            raise PermanentFailure(f"the step '{name}' is used twice; give each step its own name")
         try:
-            result = function()
-        except Throttled:
-            if once:
-                self._set_step(name, forget=True)
+            yield
+        except BaseException:
+            del self._task._used_steps[name]
             raise
-        with _storing(name):
-            result = json.loads(to_json(result))
-            self._set_step(name, result=result)
-        return result
+
+    def _begin(self, name: str, once: bool) -> Any:
+        """Either write also verifies that the attempt has not ended."""
+        self._task.check()
+        if once:
+            return self._set_step(name, started=uuid.uuid4().hex)
+        return self._set_step(name, forget=True)
 
     def _set_step(self, name: str, **arguments: Any) -> Any:
         return self.call("task_set_step", None, task_id=self._task.id, name=name, **arguments)
@@ -73,23 +92,23 @@ class AsyncTaskCalls(TaskCalls):
     """Its methods return coroutines. A call is sent at once, even before it is awaited."""
 
     async def step(self, name: str, function: Callable[[], Any], once: bool) -> Any:
-        if "result" in (stored := self._task._steps.get(name, {})):
-            return stored["result"]
-        if once:
+        with self._naming(name):
+            if "result" in (stored := self._task._steps.get(name, {})):
+                return stored["result"]
             with _beginning():
-                await self._set_step(name, started=uuid.uuid4().hex)
-        try:
-            result = function()
-            if inspect.isawaitable(result):
-                result = await result
-        except Throttled:
-            if once:
-                await self._set_step(name, forget=True)
-            raise
-        with _storing(name):
-            result = json.loads(to_json(result))
-            await self._set_step(name, result=result)
-        return result
+                await self._begin(name, once)
+            try:
+                result = function()
+                if inspect.isawaitable(result):
+                    result = await result
+            except Throttled:
+                if once:
+                    await self._set_step(name, forget=True)
+                raise
+            with _storing(name):
+                result = json.loads(to_json(result))
+                await self._set_step(name, result=result)
+            return result
 
     async def _wait(self, future: ReplyFuture[Reply], field: str | None) -> Any:
         with contextlib.suppress(Denied):

@@ -89,6 +89,7 @@ class Task(Claim):
         self._follow_ups = FollowUps()
         self._fence = Fence(session.place, f"{self.id}@{grant['token']}")
         self._steps: dict[str, dict[str, Any]] = grant["task"].get("steps", {})
+        self._used_steps: dict[str, object] = {}
         self._worker: Any = None  # the agent, once the work has started
         super().__init__(session, grant)
         session.open_tasks[self.pattern] = self._note_report

@@ -1,6 +1,6 @@
 // The calls that a task's work makes on its own task. Each is safe to repeat after an outage.
 
-import { abortable, backOff, Scope, type Signal } from "./cancellation.js";
+import { abortable, backOff, ignore, pause, Scope, type Signal } from "./cancellation.js";
 import {
   Conflict,
   isTemporary,
@@ -35,6 +35,8 @@ export interface TaskCalls {
 export class WorkCalls implements TaskCalls {
   private charges = 0;
   private lastCharge: Promise<unknown> = Promise.resolve();
+  /** The steps that are running or have returned. */
+  private readonly steps = new Set<string>();
   private readonly pending = new Set<Promise<unknown>>();
   /** Aborted when the work has been stopped during an outage. Its charges are still sent. */
   private readonly abandoned = new Scope();
@@ -47,9 +49,11 @@ export class WorkCalls implements TaskCalls {
     private readonly connection: { closed: Signal; report: (error: unknown) => void },
   ) {}
 
-  /** Waits for the calls that the work has not awaited, and fails if one of them does. */
+  /** Waits for the calls that are still pending, and fails if one of them does. */
   settled(): Promise<unknown> | undefined {
-    return this.pending.size > 0 ? Promise.all(this.pending) : undefined;
+    if (this.pending.size === 0) return undefined;
+    // What awaits one call may go on to make another.
+    return Promise.all(this.pending).then(() => pause(0).then(() => this.settled()));
   }
 
   async spawn(title: string, options: SpawnOptions): Promise<string> {
@@ -75,12 +79,30 @@ export class WorkCalls implements TaskCalls {
     run: () => T | Promise<T>,
     { once = false } = {},
   ): Promise<T> {
+    if (this.steps.has(name))
+      throw new PermanentFailure(`the step '${name}' is used twice; give each step its own name`);
+    this.steps.add(name);
+    const result = this.runStep(name, run, once);
+    // After a failure, the work may try the step again.
+    const ended = result.catch(() => this.steps.delete(name));
+    void this.track(abortable(ended, this.stopped)).catch(ignore);
+    return result;
+  }
+
+  private async runStep<T extends Input | void>(
+    name: string,
+    run: () => T | Promise<T>,
+    once: boolean,
+  ): Promise<T> {
     const stored = this.grant.task.steps?.[name];
     if (stored && "result" in stored) return stored.result as T;
-    if (once)
-      await this.setStep({ name, started: uniqueId() }).catch((error) => {
+    this.stopped.throwIfAborted();
+    // Either write also verifies that the attempt has not ended.
+    await this.setStep(once ? { name, started: uniqueId() } : { name, forget: true }).catch(
+      (error) => {
         throw error instanceof Conflict ? new MayHaveHappened(error.message) : error;
-      });
+      },
+    );
     let returned: T;
     try {
       returned = await run();

@@ -59,6 +59,16 @@ class TaskTrees(program.Case):
         self.work(0, step)
         self.expect(2, "task", "step", "mail", "--", "true")
 
+    def test_a_step_that_cannot_succeed_runs_once(self) -> None:
+        for command, why in (("true", "is used twice"), ("seq 100000", "more than 262144 bytes"),
+                             ("echo x | gzip", "not UTF-8")):
+            self.log.write_text("")
+            task_id = self.out("task", "add", "t", "--backoff", "0s").strip()
+            step = f"""waggle task step s -- sh -c 'echo ran >>"$0"; {command}' "$1" >/dev/null"""
+            self.work(1, f"{step} && {step}")
+            self.assertIn(why, self.json("task", "wait", task_id, code=1)["tasks"][0]["why"])
+            self.assertEqual(self.log.read_text(), "ran\n")
+
     def test_a_command_stays_fenced_under_a_nested_claim_and_may_clean_up(self) -> None:
         self.out("task", "add", "t", "--id", "t", "--backoff", "0s")
         nested = f"waggle claim run 'k*' -- {program.PROGRAM} state put k"
