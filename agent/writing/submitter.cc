@@ -187,7 +187,8 @@ Mutation Submitter::outgoing(const Pending& pending) {
   for (Entry& entry : mutation.entries) {
     if (pending.made_in != link_.session()) entry.base.online = false;
     // The id of an earlier process's offer must not supersede the offers of this one.
-    if (pending.call == 0) entry.base.after_offer = std::min(entry.base.after_offer, Hlc{1});
+    if (pending.call == 0 || mutation.resends)
+      entry.base.after_offer = std::min(entry.base.after_offer, Hlc{1});
   }
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has
@@ -482,6 +483,11 @@ void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
 void Submitter::resend(std::vector<Mutation> writes) {
   if (writes.empty()) return;
   const auto incarnation = step_.random().id<Incarnation>();
+  // These go behind any write that awaits a claim request, so that request must not wait for them.
+  std::uint64_t call = 0;
+  outbox_.for_each([&](const Pending& pending) {
+    if (pending.awaits_claim) call = std::max(call, pending.call);
+  });
   outbox_.begin(incarnation);
   for (Mutation& write : writes) {
     Context& context = write.context;
@@ -489,7 +495,8 @@ void Submitter::resend(std::vector<Mutation> writes) {
     context.heard = std::max(follower_.replica().cursor().revision, link_.head());
     if (context.own_through.size() == limits::kOwnThrough) context.own_through.pop_back();
     if (outbox_.last()) context.own_through.push_back({incarnation, outbox_.last()});
-    const Pending& pending = outbox_.add(std::move(write), {}, true, step_.rows());
+    Pending& pending = outbox_.add(std::move(write), {}, true, step_.rows());
+    pending.call = call;
     rebuilder_.note_added(pending);
     step_.deliver(WriteQueued{{}, incarnation, pending.mutation.seq});
   }
