@@ -164,6 +164,7 @@ bool AcknowledgedWrites::follows_spawn(const Mutation& write) {
 
 void AcknowledgedWrites::keep(StoredWrite write) {
   const bool stored = step_.options().stored;
+  follow_wall_clock();
   write.wall_millis = std::max<std::int64_t>(step_.wall_millis(), 0);
   if (!stored && write.packed.empty()) {
     numbers_.push_back(std::move(write));
@@ -187,11 +188,21 @@ void AcknowledgedWrites::set_forgotten(const Cursor& at) {
                        encode_fields(StoredWrite{.at = at}));
 }
 
+// After the clock has been set far forward, recent writes look old, so all are kept for a full
+// term.
+void AcknowledgedWrites::follow_wall_clock() {
+  const std::int64_t offset = step_.wall_millis() - step_.now().millis;
+  if (offset - std::exchange(wall_offset_millis_, offset).value_or(offset) >
+      kAcknowledgedMillis / 2)
+    ages_from_ = step_.now() + Millis{kAcknowledgedMillis};
+}
+
 // Writes age only while the agent can see that the coordinator still has them.
 void AcknowledgedWrites::on_ack(const HeartbeatAck& ack) {
   if (follower_.history_outdated()) return;
   follow_decisions(ack.resend);
-  while (!kept_.all().empty() &&
+  follow_wall_clock();
+  while (step_.now() >= ages_from_ && !kept_.all().empty() &&
          kept_.all().begin()->second.wall_millis + kAcknowledgedMillis < step_.wall_millis())
     forget(kept_.take(kept_.all().begin()->first));
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -39,6 +40,7 @@ class AcknowledgedWrites final : public Component, private DeliveryFilter {
   [[nodiscard]] bool follows_spawn(const Mutation& write);
   void keep(StoredWrite write);
   void forget(const StoredWrite& write);
+  void follow_wall_clock();
   void set_forgotten(const Cursor& at);
   [[nodiscard]] std::vector<StoredWrite> take_lost(const Shared& shared,
                                                    const std::vector<OwnThrough>& applied);
@@ -56,6 +58,8 @@ class AcknowledgedWrites final : public Component, private DeliveryFilter {
   WriteTable kept_;                  // oldest first
   std::deque<StoredWrite> numbers_;  // without a data directory: the writes that are no marks
   std::uint64_t last_number_ = 0;
+  std::optional<std::int64_t> wall_offset_millis_;  // from the monotonic clock
+  Instant ages_from_{0};
   Cursor forgotten_;                    // the newest commit that is no longer kept
   std::vector<ResendRange> decisions_;  // that the refused work has been checked against
 };
