@@ -135,6 +135,14 @@ await scenario("a text follows a store that has started anew", async (swarm) => 
   assert.match(String(swarm.errors.pop()), /writes_lost/);
 });
 
+await scenario("a text opens again while its handle closes", async (swarm) => {
+  const [text, ada] = await open(swarm, "ada");
+  text.insert(0, "hello");
+  void text.close();
+  void ada.sharedText("notes").then((mounted) => mounted.close());
+  assert.equal((await ada.sharedText("notes")).value, "hello");
+});
+
 await scenario("indexes are those of JavaScript, and bad ones change nothing", async (swarm) => {
   const [text, ada] = await open(swarm, "ada");
   text.insert(0, "🐝 hello world");

@@ -295,10 +295,11 @@ export class Agent extends Client {
 
   /**
    * Opens a text for typing, once it has arrived. An absent key is an empty text. Throws Rejected if
-   * the key has another type, or this agent has it open already.
+   * the key has another type, or this agent has it open and is not closing it.
    */
   async sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
-    if (this.texts.has(key)) throw new Rejected(`the shared text '${key}' is already open`);
+    for (let earlier; (earlier = this.texts.get(key));)
+      if (!(await earlier.closes())) throw new Rejected(`the shared text '${key}' is already open`);
     const { connection, membership, calls, openWrites, texts, fence } = this;
     const owner = {
       connection,

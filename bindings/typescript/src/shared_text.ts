@@ -74,6 +74,8 @@ export class SharedText {
   private readonly replies = new Set<Promise<void>>();
   private failures: Failure[] = [];
   private sending: Promise<void> | undefined;
+  private opening: Promise<void> | undefined;
+  private closing: Promise<void> | undefined;
   private refusal: unknown;
   private isOpen = false;
   private isRereading = false;
@@ -120,15 +122,24 @@ export class SharedText {
   /** Waits like saved(), and stops following. The value stays readable. */
   async close(): Promise<void> {
     this.isOpen = false;
-    await this.saved().finally(() => {
+    this.closing = this.saved().finally(() => {
       if (this.owner.texts.get(this.key) === this) this.owner.texts.delete(this.key);
       this.copy.close();
     });
+    await this.closing;
+  }
+
+  /** For Agent.sharedText(). Waits until it has closed, or returns false if it stays open. */
+  async closes(): Promise<boolean> {
+    await this.opening?.catch(ignore);
+    await pause(0); // its opener may close it at once
+    await this.closing?.catch(ignore);
+    return this.closing !== undefined;
   }
 
   /** Use Agent.sharedText(). */
   async open(): Promise<void> {
-    await this.copy.open();
+    await (this.opening = this.copy.open());
     const record = this.copy.getRecord(this.key);
     if (record && record.type !== "shared-text" && record.value !== "") {
       const text = `'${this.key}' is of type ${record.type}, not shared-text`;
