@@ -76,10 +76,11 @@ void TaskTreeTruth::take_start(const Task& task, const Claim& claim, const Tasks
   }
 }
 
+// A later attempt than the last one that is known may have started in a history that was undone.
 void TaskTreeTruth::take_write(const Mutation& write, const Found& found) const {
   const auto last = last_tokens_.find(write.attempt.task);
   if (write.attempt && !write.was_lost() && last != last_tokens_.end() &&
-      last->second != write.attempt.token)
+      last->second > write.attempt.token)
     found("tasks", fmt::format("a replaced attempt at {} has written {}", write.attempt.task,
                                write.entries.front().key.value()));
 }
