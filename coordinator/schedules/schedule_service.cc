@@ -81,11 +81,18 @@ std::vector<std::string> ScheduleService::open_tasks(const std::string& name,
   const std::size_t length = requested_task_id(name, {}).size();
   const std::string prefix = name + '-';
   const auto& active = tasks_.active();
-  for (auto at = active.lower_bound(prefix);
-       at != active.end() && at->first.starts_with(prefix) && ids.size() < most; ++at)
-    if (at->first.size() == length && at->second.state == TaskState::kOpen &&
-        at->second.by.value() == kCoordinatorName)
+  // A descendant's id begins with the name, though a hash may have replaced the dash after it.
+  for (auto at = active.lower_bound(name);
+       at != active.end() && at->first.starts_with(name) && ids.size() < most; ++at) {
+    const auto is_scheduled = [&](const auto& one) {
+      return one.id.size() == length && one.id.starts_with(prefix) &&
+             one.by.value() == kCoordinatorName;
+    };
+    const TaskNode* const node = tasks_.trees().find(at->first);
+    if ((is_scheduled(at->second) || (node != nullptr && node->nearest(is_scheduled) != nullptr)) &&
+        tasks_.can_progress(at->first))
       ids.push_back(at->first);
+  }
   return ids;
 }
 

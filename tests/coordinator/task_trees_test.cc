@@ -373,6 +373,25 @@ BOOST_FIXTURE_TEST_CASE(a_wait_for_the_name_of_a_join_is_refused, TreeBench) {
   BOOST_TEST((to<QueryResult>("c") != nullptr && to<QueryResult>("c")->code == Code::kRejected));
 }
 
+BOOST_AUTO_TEST_CASE(a_schedule_adds_no_task_until_the_previous_tree_has_ended) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.schedules = {
+      {RoundOptions(), "poll", SwarmId("s"), {}, 1'000, "", "UTC", R"({"title":"t"})", false}};
+  TreeBench bench(options);
+  const auto outcome_after_a_second = [&] {
+    bench.pass(1'000);
+    bench.close();
+    return bench.core.gauges().schedules.at(0).last_outcome;
+  };
+  BOOST_TEST(outcome_after_a_second() == "added");
+  const ClaimResult root = bench.take("b", "~task/*");
+  BOOST_REQUIRE(bench.spawn(root, "https://example.org").changed);
+  bench.done(root);
+  BOOST_TEST(outcome_after_a_second() == "skipped");
+  bench.done(bench.take("b", "~task/*"));
+  BOOST_TEST(outcome_after_a_second() == "added");
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

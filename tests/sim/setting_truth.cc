@@ -60,7 +60,8 @@ void SettingTruth::take_added(const Task& task, const Tasks& tasks, const Found&
   const Json* schedule = field(key, "schedule");
   if (schedule == nullptr) return found("tasks", fmt::format("{} has no schedule", task.id));
   for (const auto& [id, other] : tasks)
-    if (is_open(other) && id.starts_with(task.id.substr(0, dash + 1)) &&
+    // A descendant with dependencies may be blocked by a dead task.
+    if (is_open(other) && other.after.empty() && id.starts_with(task.id.substr(0, dash + 1)) &&
         *schedule->find("overlap") != Json(true))
       found("tasks", fmt::format("{} is added while {} is open", task.id, id));
   if (!task.id.ends_with('Z')) return;  // it was run by hand
