@@ -48,6 +48,9 @@ bool TaskTreeTruth::take(const Task* before, const Task& task, std::string_view 
     if (report.kind == TaskReport::Kind::kStep) take_write(*by, found);
   } else if (task.tree_cancelled && !before->tree_cancelled) {
     expected.tree_cancelled = true;
+  } else if (task.deleted_tasks > before->deleted_tasks) {
+    expected.deleted_tasks = task.deleted_tasks;
+    expected.deleted_cost = std::max(before->deleted_cost, task.deleted_cost);
   } else {
     if (task.cost != before->cost) found("tasks", fmt::format("{} has lost a charge", task.id));
     return false;
