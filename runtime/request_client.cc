@@ -83,7 +83,7 @@ void RequestClient::stop_when(std::function<bool()> stop) {
 }
 
 TaskAttempt RequestClient::work_for(TaskAttempt attempt) {
-  return std::exchange(parts_->attempt, std::move(attempt));
+  return std::exchange(parts_->task_attempt, std::move(attempt));
 }
 
 void RequestClient::write_under(FenceToken fence) {

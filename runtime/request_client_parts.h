@@ -44,7 +44,7 @@ struct RequestClient::Parts {
 
   // As a writer.
   FenceToken fence;
-  TaskAttempt attempt;
+  TaskAttempt task_attempt;
   AgentId signer;
   SecretKeyPtr signing_key;  // null: writes are not signed
   Seq last;                  // answered for good

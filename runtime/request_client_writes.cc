@@ -42,7 +42,7 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
       if (const std::optional<Stub> stub = stub_of(entry.op); stub && stub->hash == hash)
         mutation.hlc = std::min(mutation.hlc, began);
   mutation.fence = p.fence;
-  mutation.attempt = p.attempt;
+  mutation.attempt = p.task_attempt;
   mutation.kind = kind;
 
   std::optional<Outcome> answer;

@@ -37,8 +37,8 @@ TaskScope::~TaskScope() {
   innermost_scope = parts_->outer;
 }
 
-const TaskAttempt& current_attempt(const std::string& coordinator, const std::string& swarm,
-                                   const TaskAttempt& outside) {
+TaskAttempt current_attempt(const std::string& coordinator, const std::string& swarm,
+                            const TaskAttempt& outside) {
   for (const OpenScope* scope = innermost_scope; scope != nullptr; scope = scope->outer)
     if (!scope->attempt || (scope->swarm == swarm && scope->coordinator == coordinator))
       return scope->attempt;

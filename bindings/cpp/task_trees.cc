@@ -44,7 +44,7 @@ Expected<std::string> TaskBoard::spawn(const HeldTask& parent, std::string_view 
                                        const TaskDraft& child) {
   if (name.empty() || !child.id.empty() || !child.fair.empty())
     return failure(StatusCode::kRejected, "a child needs a name, and has no `id` or `fair`");
-  const std::string id = child_id(parent.id, name);
+  std::string id = child_id(parent.id, name);
   return addition_of(child, id, parent.id)
       .and_then([&](const WriteGroup& write) { return commit_for(parent, write); })
       .transform([&] { return id; });

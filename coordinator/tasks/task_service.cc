@@ -316,7 +316,8 @@ void TaskService::restore() {
       step_.count("tasks_unreadable");
       continue;
     }
-    by_age_.emplace(task->added, task->id);
+    const Revision added = task->added;
+    by_age_.emplace(added, task->id);
     if (task->state == TaskState::kDone || task->state == TaskState::kCancelled)
       ended.push_back({record->version,
                        {task->id, task->ended_wall_millis, retained_bytes({key, record}),
@@ -325,7 +326,7 @@ void TaskService::restore() {
     task->body = task->result = std::nullopt;
     if (task->state != TaskState::kDone || !task->parent.empty() || task->tree_cancelled ||
         task->deleted_tasks > 0)
-      tasks.emplace(task->added, *std::move(task));
+      tasks.emplace(added, *std::move(task));
   }
   // A task's parent and its dependencies were added before it. Any other of their ids was reused.
   for (auto& [added, task] : tasks) {

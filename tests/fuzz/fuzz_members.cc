@@ -45,7 +45,8 @@ void try_input(const std::uint8_t* data, std::size_t size) {
 
 testing::Seeds seeds() {
   const coord::MemberState state{true, true, false, true, 30'000'000, 16'000};
-  Mutation mutation{Incarnation(1), Seq(2), {}, {}, {{Key("k"), {}, PutOp{ContentType::kText, "value"}, {}}}};
+  Mutation mutation{
+      Incarnation(1), Seq(2), {}, {}, {{Key("k"), {}, PutOp{ContentType::kText, "value"}, {}}}};
   mutation.entries.front().expires_millis = 5;
   mutation.resends = {Epoch(3), Revision(4)};
   agent_core::StoredWrite write;

@@ -1,5 +1,7 @@
 #include "tests/sim/task_tree_truth.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/json/document_fields.h"
