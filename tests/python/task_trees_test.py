@@ -12,7 +12,7 @@ import program
 import waggle
 from program import PATIENCE
 
-DEMO = pathlib.Path(__file__).resolve().parents[2] / "examples/research/demo.py"
+DEMO = pathlib.Path(__file__).resolve().parents[2] / "examples/research/research.py"
 SCRIPT = """
 import subprocess, sys, waggle
 agent = waggle.Agent("script")
