@@ -121,6 +121,7 @@ void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
   to.setReason(number_of(from.reason));
   to.setPlace(from.place);
   to.setHeldBack(from.held_back);
+  to.setSwarm(from.swarm.value());
   to.setToken(from.token.value());
   to.setTtlMillis(from.ttl_millis);
   to.setRevision(from.revision.value());
@@ -156,7 +157,8 @@ ClaimResult read(wire::ClaimResult::Reader from) {
           .detached_results = read_detached_results(from.getDetachedResults()),
           .prefetched = read_list(from.getPrefetched(), limits::kTasksPerWait, "prefetched tasks",
                                   read_prefetched),
-          .held_back = from.getHeldBack()};
+          .held_back = from.getHeldBack(),
+          .swarm = SwarmMark(from.getSwarm())};
 }
 
 }  // namespace waggle::codec

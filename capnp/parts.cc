@@ -523,6 +523,7 @@ void write(wire::Mutation::Builder to, const Mutation& mutation) {
   auto attempt = to.initAttempt();
   attempt.setTask(text_of(mutation.attempt.task));
   attempt.setToken(mutation.attempt.token.value());
+  attempt.setSwarm(mutation.attempt.swarm.value());
 }
 
 Mutation read(wire::Mutation::Reader from) {
@@ -540,7 +541,8 @@ Mutation read(wire::Mutation::Reader from) {
   if (from.hasResends()) mutation.resends = read_cursor(from.getResends());
   if (from.hasAttempt())
     mutation.attempt = {read_text(from.getAttempt().getTask(), "task id", limits::kIdBytes),
-                        FenceToken(read_number(from.getAttempt().getToken(), "token"))};
+                        FenceToken(read_number(from.getAttempt().getToken(), "token")),
+                        SwarmMark(from.getAttempt().getSwarm())};
   mutation.entries =
       read_list(from.getEntries(), limits::kGroupEntries, "group entries", read_entry);
   require(check_mutation(mutation));

@@ -240,6 +240,7 @@ struct Entry {
 struct TaskAttempt {
   task @0 :Text;
   token @1 :UInt64;
+  swarm @2 :UInt64;
 }
 
 struct Mutation {
@@ -586,6 +587,7 @@ struct ClaimResult {
   detachedResults @14 :List(DetachedResult);
   prefetched @15 :List(PrefetchedTask);
   heldBack @16 :Bool;
+  swarm @17 :UInt64;
 }
 
 struct PrefetchedTask {

@@ -29,7 +29,7 @@ ClientOptions client_options(const Config& config) {
 
 Result<std::unique_ptr<RequestClient>> dial(const Config& config) {
   auto client = connect_client(client_options(config));
-  if (client) (*client)->work_for(inherited_attempt(config.swarm, {}));
+  if (client) (*client)->work_for(inherited_attempt());
   return client;
 }
 
@@ -41,7 +41,7 @@ AgentRuntimeOptions agent_options(const Config& config) {
   options.coordinator_key = config.coordinator_key;
   options.group_keys = config.group_keys;
   options.explain = true;
-  options.attempt = inherited_attempt(config.swarm, {});
+  options.attempt = inherited_attempt();
   if (config.timeout_given) options.claim_timeout = Millis{config.timeout_millis};
   return options;
 }

@@ -52,7 +52,7 @@ Result<Request> validate_and_build(const Operation& operation, Json arguments,
   std::optional<TaskAttempt> attempt;
   if (const Json* given = arguments.find("attempt")) {
     if (given->text() != nullptr) attempt = parse_attempt(*given->text());
-    if (!attempt) return wrong_type("attempt", "a task's id and token, such as resize@7", *given);
+    if (!attempt) return wrong_type("attempt", "the `fence` of a claimed task", *given);
     arguments.erase("attempt");
   }
   for (const auto& [name, value] : arguments.members())

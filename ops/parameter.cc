@@ -191,10 +191,8 @@ Parameter Parameter::free_text() const {
 }
 
 Parameter Parameter::enclosing() const {
-  Parameter copy = *this;
-  copy.names_enclosing_task = true;
-  copy.is_required_on_cli = false;
-  return copy;
+  return with_field(with_field(*this, &Parameter::names_enclosing_task, true),
+                    &Parameter::is_required_on_cli, false);
 }
 
 Parameter Parameter::defaults_to(Json value) const {

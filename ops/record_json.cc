@@ -125,6 +125,7 @@ void add_claim_result(Json& out, const ClaimResult& result) {
   out.set("pattern", result.pattern).set("ok", exit_code(result.code) == 0);
   if (Result<Json> task = parse_json(result.task ? result.task->bytes : ""); task) {
     out.set("task_id", result.pattern.substr(kTaskKeys.size()));
+    out.set("fence", to_text(result.attempt()));
     task->erase("outcomes");
     out.set("task", *std::move(task));
     add_dependency_results(out, result);

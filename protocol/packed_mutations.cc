@@ -121,6 +121,7 @@ void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& la
   if (attempt != last.attempt) {
     out.string(attempt.task);
     out.number(attempt.token.value());
+    out.number(attempt.swarm.value());
   }
   for (std::size_t i = 0; i < own_through.size(); ++i)
     out.signed_number(static_cast<std::int64_t>(
@@ -192,6 +193,7 @@ void MutationReader::read_header() {
   if ((flags & kNewAttempt) != 0) {
     last_.attempt.task = in_.string(limits::kIdBytes);
     last_.attempt.token = FenceToken(in_.number(limits::kNumberMax));
+    last_.attempt.swarm = SwarmMark(in_.number());
   }
   for (OwnThrough& own : context.own_through)
     own.seq = Seq(own.seq.value() + static_cast<std::uint64_t>(in_.signed_number()));

@@ -1,24 +1,40 @@
 #include "protocol/task_attempt.h"
 
 #include <array>
+#include <ranges>
 #include <utility>
+#include <vector>
 
+#include <fmt/format.h>
+
+#include "base/hash.h"
 #include "base/json/document_fields.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
+#include "protocol/epoch_family.h"
 #include "protocol/work_keys.h"
 
 namespace waggle {
 
+SwarmMark swarm_mark(const SwarmId& swarm, Epoch epoch) {
+  const std::string name = fmt::format("{} {}", swarm.value(), epoch.value() & kEpochFamilyMask);
+  return SwarmMark(hash128(name).low % limits::kNumberMax + 1);
+}
+
+std::string to_text(const TaskAttempt& attempt) {
+  return fmt::format("{}@{}@{}", attempt.task, attempt.token.value(), attempt.swarm.value());
+}
+
 std::optional<TaskAttempt> parse_attempt(std::string_view text) {
   if (text.empty()) return TaskAttempt();
-  const std::size_t at = text.find('@');
-  if (at == std::string_view::npos) return std::nullopt;
-  const std::string_view task = text.substr(0, at);
-  const std::uint64_t token = parse_number<std::uint64_t>(text.substr(at + 1)).value_or(0);
-  if (token == 0 || token > limits::kNumberMax || !check_document_id("task", task, kTaskIdMarks))
+  const auto parts = text | std::views::split('@') | std::ranges::to<std::vector<std::string>>();
+  if (parts.size() < 2 || parts.size() > 3) return std::nullopt;
+  const std::uint64_t token = parse_number<std::uint64_t>(parts[1]).value_or(0);
+  const auto swarm = parse_number<std::uint64_t>(parts.size() == 3 ? parts[2] : "0");
+  if (token == 0 || token > limits::kNumberMax || !swarm ||
+      !check_document_id("task", parts[0], kTaskIdMarks))
     return std::nullopt;
-  return TaskAttempt{std::string(task), FenceToken(token)};
+  return TaskAttempt{parts[0], FenceToken(token), SwarmMark(*swarm)};
 }
 
 std::string_view to_text(AttemptEnd end) {

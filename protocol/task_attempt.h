@@ -12,15 +12,21 @@
 
 namespace waggle {
 
+// Tells a swarm from all others, also from those of its name in unrelated stores. Restores keep it.
+using SwarmMark = StrongInt<struct SwarmMarkTag>;
+[[nodiscard]] SwarmMark swarm_mark(const SwarmId& swarm, Epoch epoch);
+
 struct TaskAttempt {
   std::string task{};  // its id
   FenceToken token{};  // of its claim; 0: the write is not part of a task
+  SwarmMark swarm{};   // the task's, and the only one that checks the attempt; 0: the write's
 
   explicit operator bool() const { return static_cast<bool>(token); }
   friend bool operator==(const TaskAttempt&, const TaskAttempt&) = default;
 };
 
-// Reads "TASK@TOKEN". The empty text stands for no attempt.
+// "TASK@TOKEN@SWARM", where the last part is optional. The empty text stands for no attempt.
+[[nodiscard]] std::string to_text(const TaskAttempt& attempt);
 [[nodiscard]] std::optional<TaskAttempt> parse_attempt(std::string_view text);
 
 // How an attempt ended. The numbers are stored.

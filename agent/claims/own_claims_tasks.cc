@@ -19,6 +19,7 @@ std::optional<ClaimDone> OwnClaims::take_prefetched(const ClaimCommand& command,
   result.token = task->grant.token;
   result.ttl_millis = task->ttl_millis;
   result.revision = task->since;
+  result.swarm = task->swarm;
   result.task = Register{ContentType::kJson, std::move(task->grant.document)};
   lost_.erase(result.pattern);
   reports_.forget(result.pattern);
@@ -69,7 +70,8 @@ void OwnClaims::renew_place(const std::string& pattern, Place& place, RequestId 
 
 std::int64_t OwnClaims::reports(const Mutation& mutation, Instant now) {
   const std::string& key = mutation.entries.front().key.value();
-  if (!is_task_key(key) || cancels_task(mutation) || keeps_task_claim(mutation.entries.front()))
+  if (!is_task_key(key) || cancels_task(mutation) ||
+      keeps_task_claim(task_write_of(mutation.entries.front())))
     return 0;
   give_up_place(key, mutation.fence);
   const auto own = held_.find(key);
@@ -86,7 +88,7 @@ std::int64_t OwnClaims::reports(const Mutation& mutation, Instant now) {
 std::vector<Delivery> OwnClaims::reported(const Mutation& mutation, const Outcome& outcome) {
   std::vector<Delivery> told;
   const std::string& key = mutation.entries.front().key.value();
-  if (!is_task_key(key) || keeps_task_claim(mutation.entries.front())) return told;
+  if (!is_task_key(key) || keeps_task_claim(task_write_of(mutation.entries.front()))) return told;
   const auto own = held_.find(key);
   const bool ends = own != held_.end() &&
                     ends_task_claim(mutation, outcome, own->second.token, own->second.since);

@@ -48,6 +48,7 @@ void PrefetchedTasks::add_grants(const ClaimRequest& request, const ClaimResult&
       continue;
     }
     task->grant.document = grant.document;
+    task->swarm = result.swarm;
     task->request = request;
     task->requested_at = requested_at;
     // Its work must have time to renew the claim.

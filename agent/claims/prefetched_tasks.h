@@ -25,6 +25,7 @@ class PrefetchedTasks {
     Instant return_at;
     Instant requested_at{};
     ClaimRequest request{};
+    SwarmMark swarm{};
   };
 
   // How many tasks to ask for, so that all of them start well before they must be returned.

@@ -121,7 +121,8 @@ bool AcknowledgedWrites::filter(Delivery& delivery) {
 }
 
 void AcknowledgedWrites::note_outcome(const Pending& write, const Outcome& outcome) {
-  if (is_spawn(write.mutation.entries.front())) note_spawn(write.mutation.attempt.token);
+  if (task_write_of(write.mutation.entries.front()) == TaskWrite::kSpawn)
+    note_spawn(write.mutation.attempt.token);
   const bool parked = outcome.code == Code::kParked;
   const bool applied_earlier = outcome.code == Code::kDuplicate
                                    ? !write.withdrawn()
@@ -156,10 +157,9 @@ void AcknowledgedWrites::note_spawn(FenceToken attempt) {
 // Repeating such a completion or step would leave a tree without the children that were lost.
 bool AcknowledgedWrites::follows_spawn(const Mutation& write) {
   const Entry& entry = write.entries.front();
-  if (!amends_task(entry))
-    return is_task_key(entry.key.value()) && spawners_.erase(write.fence) > 0;
-  return spawners_.contains(write.attempt.token) &&
-         !member_text(std::get<PutOp>(entry.op).bytes, "result").empty();
+  const TaskWrite kind = task_write_of(entry);
+  if (!amends_task(kind)) return is_task_key(entry.key.value()) && spawners_.erase(write.fence) > 0;
+  return kind == TaskWrite::kStepResult && spawners_.contains(write.attempt.token);
 }
 
 void AcknowledgedWrites::keep(StoredWrite write) {
@@ -288,8 +288,9 @@ void AcknowledgedWrites::check_history(const Shared& shared,
     marks.append_range(
         marks_of_added_tasks(follower_.replica(), step_.options().agent, link_.welcome()));
   // A completion can create the record that its charges need.
-  std::ranges::stable_partition(
-      marks, [](const Mutation& mark) { return !amends_task(mark.entries.front()); });
+  std::ranges::stable_partition(marks, [](const Mutation& mark) {
+    return !amends_task(task_write_of(mark.entries.front()));
+  });
   submitter_.resend(std::move(marks));
   decisions_.clear();
   follow_decisions(link_.welcome().resend);

@@ -4,8 +4,8 @@
 #include <iterator>
 #include <utility>
 
-#include "base/json/document_fields.h"
 #include "base/limits.h"
+#include "features/tasks/task.h"
 #include "protocol/mail_keys.h"
 #include "protocol/work_keys.h"
 
@@ -34,10 +34,9 @@ std::size_t bytes_of(const Pending& pending) {
 bool finishes_work(const Mutation& write) {
   const Entry& entry = write.entries.front();
   if (is_mail_key(entry.key.value())) return std::holds_alternative<SetRemoveOp>(entry.op);
-  const auto* put = std::get_if<PutOp>(&entry.op);
-  if (put == nullptr || !is_task_key(entry.key.value())) return false;
-  const std::string_view state = member_text(put->bytes, "state");
-  return (write.fence && state == R"("done")") || state == R"("charge")" || state == R"("step")";
+  const TaskWrite kind = task_write_of(entry);
+  return kind == TaskWrite::kDone ? static_cast<bool>(write.fence)
+                                  : amends_task(kind) && kind != TaskWrite::kBudget;
 }
 
 void Outbox::restore(const OutboxRow& row) {

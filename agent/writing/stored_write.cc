@@ -129,7 +129,7 @@ bool needs_predecessors(const Mutation& write) {
 Obstacle own_obstacle(const Mutation& write) {
   if (write.kind == MutationKind::kWithdrawn) return Obstacle::kPositions;
   for (const Entry& entry : write.entries) {
-    if (is_spawn(entry)) return Obstacle::kRunsAgain;
+    if (task_write_of(entry) == TaskWrite::kSpawn) return Obstacle::kRunsAgain;
     if (puts_stub(entry)) return Obstacle::kLargeValue;
     if (is_purge(entry.op) || std::holds_alternative<ClearOp>(entry.op)) return Obstacle::kErases;
   }

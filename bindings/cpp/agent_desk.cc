@@ -62,8 +62,7 @@ void AgentDesk::adapt(AgentRuntimeOptions& options) {
   // The runtime would post them ahead of the held writes.
   hands_over_changes_ = std::exchange(options.hands_over_changes, false);
   swarm_ = options.swarm.value();
-  canonical_coordinator_ = canonical_coordinator(coordinator_);
-  inherited_ = inherited_attempt(swarm_, coordinator_);
+  inherited_ = inherited_attempt();
   batches_ = options.interval.has_value();
   has_data_ = !options.data.empty();
   options.on_state_request =
@@ -94,7 +93,7 @@ cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
 
 Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
   set_request(command, request);
-  set_attempt(command, current_attempt(canonical_coordinator_, swarm_, inherited_));
+  set_attempt(command, current_attempt(swarm_, inherited_));
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
@@ -135,7 +134,7 @@ void AgentDesk::track_call(RequestId request, const Command& command) {
   if (const auto* put = get_if<EphemeralCommand>(&command)) open->key = put->key;
   if (const auto* write = get_if<WriteCommand>(&command); write && !write->entries.empty()) {
     open->key = write->entries.front().key;
-    open->keeps_claim = keeps_task_claim(write->entries.front());
+    open->keeps_claim = keeps_task_claim(task_write_of(write->entries.front()));
   }
 }
 

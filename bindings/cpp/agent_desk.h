@@ -176,7 +176,6 @@ class AgentDesk {
   const std::shared_ptr<AgentWarnings> warnings_;
   const AgentEvents events_;
   const std::string coordinator_;
-  std::string canonical_coordinator_;
   std::string swarm_;
   TaskAttempt inherited_;
   const std::shared_ptr<cli::RunningHandlers> handlers_ = std::make_shared<cli::RunningHandlers>();

@@ -304,7 +304,8 @@ Expected<HeldClaim> to_result(const ClaimResult& result) {
                    .checkpoint = to_text_of(result.checkpoint),
                    .task_json = to_text_of(result.task),
                    .results_json = result.results,
-                   .results_omitted = result.results_omitted};
+                   .results_omitted = result.results_omitted,
+                   .fence = result.task ? to_text(result.attempt()) : ""};
 }
 
 }  // namespace waggle

@@ -32,7 +32,8 @@ struct Stub;
 struct TaskDraft;
 struct ValueSource;
 
-[[nodiscard]] Result<std::string> document_of(const TaskDraft& draft);
+[[nodiscard]] Result<std::string> document_of(const TaskDraft& draft,
+                                              const std::string& parent = {});
 [[nodiscard]] Result<Schedule> schedule_of(const SyncSchedule& one);
 [[nodiscard]] Failure to_failure(Error error);
 [[nodiscard]] inline std::unexpected<Failure> failure(StatusCode code, std::string text) {

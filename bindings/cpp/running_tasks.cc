@@ -42,18 +42,6 @@ void RunningTasks::remove(std::uint64_t token) {
   by_token_.erase(token);
 }
 
-bool RunningTasks::enter_step(std::uint64_t token, const std::string& name) {
-  const MutexLock lock(mutex_);
-  const auto found = by_token_.find(token);
-  return found == by_token_.end() || found->second.steps.insert(name).second;
-}
-
-void RunningTasks::forget_step(std::uint64_t token, const std::string& name) {
-  const MutexLock lock(mutex_);
-  if (const auto found = by_token_.find(token); found != by_token_.end())
-    found->second.steps.erase(name);
-}
-
 void RunningTasks::note_report(std::string_view id, TaskOutcome outcome) {
   const MutexLock lock(mutex_);
   for (auto& [token, state] : by_token_)

@@ -20,6 +20,24 @@
 
 namespace waggle {
 
+// The steps of one attempt that are running or have returned a result.
+class UsedSteps {
+ public:
+  // Returns false if the name is in use.
+  [[nodiscard]] bool enter(const std::string& name) {
+    const MutexLock lock(mutex_);
+    return names_.insert(name).second;
+  }
+  void forget(const std::string& name) {
+    const MutexLock lock(mutex_);
+    names_.erase(name);
+  }
+
+ private:
+  Mutex mutex_;
+  std::set<std::string> names_ WAGGLE_GUARDED_BY(mutex_);
+};
+
 class RunningTasks {
  public:
   struct State {
@@ -28,7 +46,6 @@ class RunningTasks {
     std::optional<TaskOutcome> ended{};     // why the claim ended before the work did
     std::optional<TaskOutcome> reported{};  // by the work itself
     bool superseded = false;                // this agent has claimed the task again
-    std::set<std::string> steps{};          // that are running or have returned a result
   };
 
   using Warn = std::function<void(const std::string&)>;
@@ -39,10 +56,6 @@ class RunningTasks {
   // No stop is possible if run_next() does not work on that attempt.
   [[nodiscard]] std::stop_token stop_token(std::uint64_t token) const;
   void remove(std::uint64_t token);
-
-  // Returns false if the work that run_next() runs under that token has used the name already.
-  [[nodiscard]] bool enter_step(std::uint64_t token, const std::string& name);
-  void forget_step(std::uint64_t token, const std::string& name);
 
   void note_report(std::string_view id, TaskOutcome outcome);
   // `text` is that of the ClaimLost. Returns true if it stopped the work on a task.

@@ -82,7 +82,7 @@ std::expected<TaskEnd, WorkFailure> run_catching(const TaskWork& work, const Hel
 
 }  // namespace
 
-Result<std::string> document_of(const TaskDraft& draft) {
+Result<std::string> document_of(const TaskDraft& draft, const std::string& parent) {
   Json::Object out;
   out["title"] = draft.title;
   if (!draft.body_json.empty()) {
@@ -101,6 +101,7 @@ Result<std::string> document_of(const TaskDraft& draft) {
   if (draft.concurrency != 0) out["concurrency"] = draft.concurrency;
   if (!draft.rate.empty()) out["rate"] = draft.rate;
   if (!draft.traceparent.empty()) out["traceparent"] = draft.traceparent;
+  if (!parent.empty()) out["parent"] = parent;
   if (draft.always) out["always"] = true;
   if (!draft.after_tree.empty()) out["after_tree"] = json_texts(draft.after_tree);
   if (!draft.fair.empty()) out["fair"] = draft.fair;
@@ -118,9 +119,8 @@ Result<Json> amount_of(std::string_view text) {
 
 Expected<WriteGroup> addition_of(const TaskDraft& draft, const std::string& id,
                                  const std::string& parent) {
-  Result<std::string> document = document_of(draft);
+  Result<std::string> document = document_of(draft, parent);
   if (!document) return failure_of(document);
-  if (!parent.empty()) document = to_json(parse_json(*document)->set("parent", parent));
   if (Result<Task> read = read_task(id, *document); !read) return failure_of(read);
   WriteGroup write;
   write.put_json(key_of(id), *document);
@@ -319,6 +319,8 @@ Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool to_run,
   HeldTask task;
   task.id = task_id_of(held->pattern);
   task.token = held->token;
+  task.fence = std::move(held->fence);
+  task.used_steps = std::make_shared<UsedSteps>();
   task.checkpoint = std::move(held->checkpoint);
   task.results_json = std::move(held->results_json);
   task.results_omitted = std::move(held->results_omitted);

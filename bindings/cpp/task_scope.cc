@@ -4,13 +4,11 @@
 #include <waggle/tasks.h>
 
 #include "bindings/cpp/swarm_agent_parts.h"
-#include "runtime/inherited_attempt.h"
 
 namespace waggle {
 namespace {
 
 struct OpenScope {
-  std::string coordinator;
   std::string swarm;
   TaskAttempt attempt;  // none: the scope lifts the fence for all swarms
   const OpenScope* outer;
@@ -23,25 +21,23 @@ thread_local const OpenScope* innermost_scope = nullptr;
 
 struct TaskScope::Parts : OpenScope {};
 
-TaskScope::TaskScope() : parts_(new Parts{{{}, {}, {}, innermost_scope}}) {
+TaskScope::TaskScope() : parts_(new Parts{{{}, {}, innermost_scope}}) {
   innermost_scope = parts_.get();
 }
 
 TaskScope::TaskScope(SwarmAgent& agent, const HeldTask& task) : TaskScope() {
-  parts_->coordinator = canonical_coordinator(agent.parts_->direct.coordinator);
   parts_->swarm = agent.parts_->direct.swarm;
-  parts_->attempt = {task.id, FenceToken(task.token)};
+  parts_->attempt = {task.id, FenceToken(task.token),
+                     parse_attempt(task.fence).value_or(TaskAttempt()).swarm};
 }
 
 TaskScope::~TaskScope() {
   innermost_scope = parts_->outer;
 }
 
-TaskAttempt current_attempt(const std::string& coordinator, const std::string& swarm,
-                            const TaskAttempt& outside) {
+TaskAttempt current_attempt(const std::string& swarm, const TaskAttempt& outside) {
   for (const OpenScope* scope = innermost_scope; scope != nullptr; scope = scope->outer)
-    if (!scope->attempt || (scope->swarm == swarm && scope->coordinator == coordinator))
-      return scope->attempt;
+    if (!scope->attempt || scope->swarm == swarm) return scope->attempt;
   return outside;
 }
 

@@ -7,8 +7,7 @@
 namespace waggle {
 
 // The attempt that this thread's writes to that swarm are part of: that of the innermost TaskScope
-// for the swarm, or else `outside`.
-[[nodiscard]] TaskAttempt current_attempt(const std::string& coordinator, const std::string& swarm,
-                                          const TaskAttempt& outside);
+// for a swarm of that name, or else `outside`.
+[[nodiscard]] TaskAttempt current_attempt(const std::string& swarm, const TaskAttempt& outside);
 
 }  // namespace waggle

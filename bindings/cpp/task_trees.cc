@@ -65,16 +65,16 @@ Expected<void> TaskBoard::set_budget(std::string_view id, std::string_view amoun
 std::expected<std::string, WorkFailure> TaskBoard::step(const HeldTask& task,
                                                         const std::string& name,
                                                         const StepWork& work, StepRuns runs) {
-  RunningTasks& running = agent_.running_tasks();
-  if (!running.enter_step(task.token, name))
+  if (!task.used_steps) return step_failure(name, "needs a task from claim() or run_next()");
+  if (!task.used_steps->enter(name))
     return step_failure(name, "is used twice; give each step its own name");
   // After a failure or an exception, the work may try the step again.
   try {
     std::expected<std::string, WorkFailure> result = run_step(task, name, work, runs);
-    if (!result) running.forget_step(task.token, name);
+    if (!result) task.used_steps->forget(name);
     return result;
   } catch (...) {
-    running.forget_step(task.token, name);
+    task.used_steps->forget(name);
     throw;
   }
 }

@@ -40,7 +40,6 @@ constexpr int kRetryPauseMillis = 200;
 constexpr std::int64_t kGiveBackMillis = 2'000;
 // Linux refuses to start a program with an environment entry above 128 KiB.
 constexpr std::size_t kVariableBytesMax = (std::size_t{128} << 10) - sizeof "WAGGLE_CHECKPOINT=";
-constexpr int kSignalled = 128;
 // As shells have it.
 constexpr int kNotExecutable = 126;
 constexpr int kNoCommand = 127;
@@ -306,7 +305,7 @@ bool ClaimedRun::interrupted(int code) {
 }
 
 int ClaimedRun::code_of(int result) {
-  const int code = WIFEXITED(result) ? WEXITSTATUS(result) : kSignalled + WTERMSIG(result);
+  const int code = exit_code_in(result);
   if (passed_ != 0 && code == kSignalled + passed_) signal_ = passed_;
   return code;
 }

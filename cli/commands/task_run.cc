@@ -179,12 +179,13 @@ class TaskWorker {
     return input.dump();
   }
 
-  [[nodiscard]] Environment environment_for(const Result<Task>& task, int steps_file) const {
+  [[nodiscard]] Environment environment_for(const ClaimResult& taken, const Result<Task>& task,
+                                            int steps_file) const {
     Environment environment;
     if (line_.arguments.has("as"))
       environment = holder_environment(name_.value(), !config_.key.empty());
     environment.emplace_back(kTaskVariable, attempt_.task_id);
-    environment.emplace_back(kTaskSwarmVariable, config_.swarm);
+    environment.emplace_back(kTaskFenceVariable, to_text(taken.attempt()));
     environment.emplace_back("WAGGLE_ATTEMPT", std::to_string(attempt_.earlier_failures + 1));
     environment.emplace_back(kTaskTokenVariable, std::to_string(run_.token().value()));
     environment.emplace_back(kTaskStepsVariable,
@@ -219,7 +220,7 @@ class TaskWorker {
       return give_back();
     }
     const int code =
-        run_.run(line_.arguments.texts("command"), environment_for(claimed, steps_file),
+        run_.run(line_.arguments.texts("command"), environment_for(taken, claimed, steps_file),
                  {.input = input, .output = output.output_fd(), .errors = output.errors_fd()});
     close(input);
     close(steps_file);

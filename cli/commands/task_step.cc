@@ -80,7 +80,7 @@ class StepRun {
     }
     int status = 0;
     while (waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
-    if (status != 0) return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    if (status != 0) return exit_code_in(status);
     const OutputCapture::Output output = capture.finish();
     if (output.start.size() > limits::kTaskBytes)
       return fail_for_good(
@@ -123,26 +123,25 @@ class StepRun {
   // Outlasts an outage, until the worker stops this command.
   template <typename Ask>
   std::invoke_result_t<Ask, RequestClient&> persist(const Ask& ask) {
-    for (;; std::this_thread::sleep_for(kRedialPause)) {
-      const auto client = dial(config_);
-      auto answer = client ? ask(**client) : std::unexpected(client.error());
+    for (;; client_ = dial(config_)) {
+      auto answer = client_ ? ask(**client_) : std::unexpected(client_.error());
       if (answer || !is_transient(answer.error().code)) return answer;
+      std::this_thread::sleep_for(kRedialPause);
     }
   }
 
   const CommandLine& line_;
   const Config& config_;
   const TaskAttempt attempt_;
+  Result<std::unique_ptr<RequestClient>> client_ = dial(config_);
   const std::string name_ = line_.arguments.text("name");
 };
 
 }  // namespace
 
 int task_step(const CommandLine& line, const Config& config) {
-  TaskAttempt attempt = inherited_attempt(config.swarm, {});
-  if (!attempt)
-    return fail_usage("a step belongs in the command of `waggle task run`, and in its swarm",
-                      line.json);
+  TaskAttempt attempt = inherited_attempt();
+  if (!attempt) return fail_usage("a step belongs in the command of `waggle task run`", line.json);
   const Result<std::string> valid = task_amendment("step", {{"name", line.arguments.text("name")}});
   if (!valid) return fail_usage(valid.error().text, line.json);
   return StepRun(line, config, std::move(attempt)).run();

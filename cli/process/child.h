@@ -8,6 +8,7 @@
 #include <vector>
 
 #include <sys/types.h>
+#include <sys/wait.h>
 
 namespace waggle::cli {
 
@@ -27,5 +28,11 @@ struct ChildFiles {
 // it could not be started, errno says why.
 [[nodiscard]] pid_t start_child(const std::vector<std::string>& words,
                                 const Environment& environment, const ChildFiles& files);
+
+inline constexpr int kSignalled = 128;
+// The exit code in a status from waitpid(), or kSignalled plus the signal that ended the process.
+[[nodiscard]] inline int exit_code_in(int status) {
+  return WIFEXITED(status) ? WEXITSTATUS(status) : kSignalled + WTERMSIG(status);
+}
 
 }  // namespace waggle::cli

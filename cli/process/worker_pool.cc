@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/process/child.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
 
@@ -41,7 +42,7 @@ int supervise(std::map<pid_t, std::size_t> workers, WorkerTally& tally, Signals&
       int status = 0;
       if (waitpid(worker.first, &status, WNOHANG) == 0) return false;
       tally.busy.at(worker.second) = false;
-      code = std::max(code, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+      code = std::max(code, exit_code_in(status));
       return true;
     });
   }

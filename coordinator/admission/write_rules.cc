@@ -58,8 +58,8 @@ std::optional<Outcome> WriteRules::check_submit(const Session& session,
   if (auto refusal = check_signatures(session, mutation)) return refusal;
   const Entry& first = mutation.entries.front();
   // A report has a token of its own, a charge always counts, and a lost write was accepted once.
-  if (mutation.attempt && !may_write_for(mutation.attempt) && !mutation.was_lost() &&
-      !is_report_or_charge(first)) {
+  if (mutation.attempt && !mutation.was_lost() && !is_report_or_charge(task_write_of(first)) &&
+      !may_write_for(mutation.attempt)) {
     step_.count("writes_fenced");
     return ledger_.refusal(
         first.key, Code::kDenied, Reason::kStaleToken,
@@ -86,8 +86,13 @@ std::optional<Outcome> WriteRules::check_submit(const Session& session,
   return refused_outcome(ledger_, *std::move(refusal));
 }
 
+SwarmMark WriteRules::swarm_mark() const {
+  return waggle::swarm_mark(ledger_.id(), step_.epoch(ledger_.id()));
+}
+
 // After its report, a cancellation or its deadline, work may clean up until another attempt starts.
 bool WriteRules::may_write_for(const TaskAttempt& attempt) const {
+  if (attempt.swarm && attempt.swarm != swarm_mark()) return true;
   const Key key = task_key(attempt.task);
   if (const Claim* const claim = claims_.find(key.value())) return claim->token == attempt.token;
   const RecordPtr record = ledger_.find(key);

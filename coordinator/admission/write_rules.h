@@ -60,6 +60,7 @@ class WriteRules {
   [[nodiscard]] std::optional<WriteRefusal> check_ephemeral(const Session& session,
                                                             const EphemeralEntry& entry,
                                                             const Record* current) const;
+  [[nodiscard]] SwarmMark swarm_mark() const;
 
  private:
   [[nodiscard]] std::optional<Outcome> check_permissions(const Session& session,

@@ -266,8 +266,7 @@ Result<Document> task_links(Context& context) {
                            {"after", {std::move(after)}},
                            {"dependents", {std::move(dependents)}},
                            {"dependent_count", count(dependent_count)},
-                           {"tree_open", context.swarm.tasks.queue().contains(join_of(id)) &&
-                                             !context.swarm.tasks.is_in_cancelled_tree(id)}});
+                           {"tree_open", context.swarm.tasks.has_open_tree(id)}});
 }
 
 Result<Document> task_groups(Context& context) {

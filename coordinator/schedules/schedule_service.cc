@@ -88,8 +88,7 @@ std::vector<std::string> ScheduleService::open_tasks(const std::string& name,
       return one.id.size() == length && one.id.starts_with(prefix) &&
              one.by.value() == kCoordinatorName;
     };
-    const TaskNode* const node = tasks_.trees().find(at->first);
-    if ((is_scheduled(at->second) || (node != nullptr && node->nearest(is_scheduled) != nullptr)) &&
+    if (tasks_.trees().is_or_descends_from(at->second, is_scheduled) &&
         tasks_.can_progress(at->first))
       ids.push_back(at->first);
   }

@@ -222,6 +222,7 @@ Json TaskService::outcome_for(const Session& worker, const std::string& id, bool
 
 ClaimResult TaskService::attach_document(const Session& worker, ClaimResult taken) const {
   taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
+  taken.swarm = rules_.swarm_mark();
   const auto task = active_.find(task_id_of(taken.pattern));
   if (task == active_.end() || !taken.task) return taken;
   std::size_t bytes = 0;

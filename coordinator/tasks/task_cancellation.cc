@@ -48,8 +48,7 @@ std::size_t inherited_dependencies(const TaskQueue::Slots& slots,
 
 Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
                             const Author& author) {
-  if (!active_.contains(id) && (!queue_.contains(join_of(id)) || is_in_cancelled_tree(id)))
-    return not_open(entry.key, id);
+  if (!active_.contains(id) && !has_open_tree(id)) return not_open(entry.key, id);
   if (auto denied = check_owner(session, entry.key, find(id).value())) return *std::move(denied);
   const std::set<std::string> tree = slots_of_tree(id);
   std::vector<std::string> dependents = dependents_of(tree);
@@ -78,10 +77,11 @@ std::vector<Change> TaskService::cancel_tree(const std::string& id,
   if (queue_.contains(join_of(id))) {
     TaskNode& node = *trees_.find(id);
     node.cancelled = true;
-    update_halts(node);
     std::vector<std::string> descendants;
-    for (const TaskNode* member : node.members())
+    for (const TaskNode* member : node.members()) {
+      if (queue_.contains(member->id)) queue_.set_halted(member->id, true);
       if (member != &node && active_.contains(member->id)) descendants.push_back(member->id);
+    }
     ids.append_range(slice(std::move(descendants), by));
   }
   const bool is_done = !active_.contains(id);
@@ -246,10 +246,7 @@ std::optional<Outcome> TaskService::check_owner(const Session& session, const Ke
   const auto owns = [&](const auto& one) {
     return one.by.value() == kCoordinatorName || acts_as_owner(session, one.by);
   };
-  const TaskNode* const node = trees_.find(task.id);
-  if (owns(task) || (node != nullptr && node->nearest(owns) != nullptr) ||
-      overrides_owner(session, key))
-    return std::nullopt;
+  if (trees_.is_or_descends_from(task, owns) || overrides_owner(session, key)) return std::nullopt;
   return ledger_.refusal(
       named, Code::kDenied, Reason::kReserved,
       fmt::format(

@@ -96,6 +96,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] bool is_done(const std::string& id) const { return done_.contains(id); }
   // True if the task or one of its ancestors was cancelled with a tree.
   [[nodiscard]] bool is_in_cancelled_tree(const std::string& id) const;
+  // True if the task has a join, and its tree has not been cancelled.
+  [[nodiscard]] bool has_open_tree(const std::string& id) const;
   // True if the token holds that task or one of its descendants.
   [[nodiscard]] bool runs_within(FenceToken token, const std::string& id) const;
   // What to wait for: the task's join if its tree is wanted and has one, or else the task.

@@ -115,8 +115,7 @@ Outcome TaskService::charge(const Session& session, const Mutation& mutation, co
 Outcome TaskService::set_budget(const Session& session, const std::string& id, Amount budget,
                                 const Author& author) {
   const Key key = task_key(id);
-  if (!active_.contains(id) && (!queue_.contains(join_of(id)) || is_in_cancelled_tree(id)))
-    return not_open(key, id);
+  if (!active_.contains(id) && !has_open_tree(id)) return not_open(key, id);
   if (auto denied = check_owner(session, key, find(id).value(), "change"))
     return *std::move(denied);
   TaskNode& node = *node_of(id);
@@ -142,13 +141,16 @@ bool TaskService::is_in_cancelled_tree(const std::string& id) const {
   return node != nullptr && node->is_cancelled();
 }
 
+bool TaskService::has_open_tree(const std::string& id) const {
+  return queue_.contains(join_of(id)) && !is_in_cancelled_tree(id);
+}
+
 bool TaskService::runs_within(FenceToken token, const std::string& id) const {
   const Claim* const claim = claims_.table().of_token(token);
   if (claim == nullptr || claim->stopping || !is_task_key(claim->pattern)) return false;
-  const TaskNode* const node = trees_.find(task_id_of(claim->pattern));
-  return task_id_of(claim->pattern) == id ||
-         (node != nullptr &&
-          node->nearest([&](const auto& one) { return one.id == id; }) != nullptr);
+  const auto task = active_.find(task_id_of(claim->pattern));
+  return task != active_.end() &&
+         trees_.is_or_descends_from(task->second, [&](const auto& one) { return one.id == id; });
 }
 
 std::string TaskService::awaited_slot(const std::string& id, bool tree) const {

@@ -227,8 +227,8 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
 
 void TaskService::on_refused(const Session& session, const Mutation& mutation, Outcome& refusal) {
   const Entry& entry = mutation.entries.front();
-  if (!is_final(entry) || !is_report_or_charge(entry) || !mutation.fence || mutation.resends ||
-      !session.rights->allows(Act::kWrite, entry.key.value()))
+  if (!is_final(entry) || !is_report_or_charge(task_write_of(entry)) || !mutation.fence ||
+      mutation.resends || !session.rights->allows(Act::kWrite, entry.key.value()))
     return;
   const std::string id(task_id_of(entry.key.value()));
   const Claim* const held = claims_.table().find(entry.key.value());

@@ -413,14 +413,16 @@ Purpose WritePipeline::purpose_of(const Session& session, const Mutation& mutati
   if (std::ranges::none_of(mutation.entries, grows, &Entry::op)) return Purpose::kFinish;
   const Entry& entry = mutation.entries.front();
   const WorkRole role = work_role_of(entry.key.value());
-  const bool is_step = stores_step(entry);
+  const TaskWrite kind = task_write_of(entry);
+  const bool is_step = kind == TaskWrite::kStepStart || kind == TaskWrite::kStepResult;
   if (role.finishes != nullptr && !is_step &&
       role.finishes(entry.key.value(), entry.op,
                     register_in(ledger_.find(entry.key).get()) != nullptr))
     return Purpose::kFinish;
   if (works_on_task(session, keys_.gate().claims(),
                     role.unfenced ? std::nullopt : std::optional(mutation.work_token())))
-    return role.is_queue && !is_step && !is_spawn(entry) ? Purpose::kFollowUp : Purpose::kProgress;
+    return role.is_queue && !is_step && kind != TaskWrite::kSpawn ? Purpose::kFollowUp
+                                                                  : Purpose::kProgress;
   return role.starts ? Purpose::kStart : Purpose::kNewWork;
 }
 

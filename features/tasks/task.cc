@@ -94,12 +94,6 @@ Status read_charges(const DocumentFields& fields, Task& task) {
   return {};
 }
 
-// Empty unless the write puts a document on a task's key.
-std::string_view member_written(const Entry& write, std::string_view name) {
-  const auto* const put = std::get_if<PutOp>(&write.op);
-  return put != nullptr && is_task_key(write.key.value()) ? member_text(put->bytes, name) : "";
-}
-
 // A large member is in the document only as its stub.
 void copy_member(ObjectWriter& out, std::string_view earlier, const std::string& name) {
   if (earlier.empty()) return;
@@ -240,23 +234,19 @@ std::map<std::string, DependencyOutcome> dependency_outcomes(std::string_view gr
   return outcomes;
 }
 
-bool amends_task(const Entry& write) {
-  const std::string_view state = member_written(write, "state");
-  return state == R"("charge")" || state == R"("step")" || state == R"("budget")";
-}
-
-bool is_report_or_charge(const Entry& write) {
-  const std::string_view state = member_written(write, "state");
-  return state == R"("done")" || state == R"("failed")" || state == R"("charge")";
-}
-
-bool stores_step(const Entry& write) {
-  return member_written(write, "state") == R"("step")" &&
-         !(member_written(write, "result").empty() && member_written(write, "started").empty());
-}
-
-bool is_spawn(const Entry& write) {
-  return !member_written(write, "parent").empty();
+TaskWrite task_write_of(const Entry& write) {
+  using enum TaskWrite;
+  const auto* const put = std::get_if<PutOp>(&write.op);
+  if (put == nullptr || !is_task_key(write.key.value())) return kOther;
+  const auto has = [&](std::string_view name) { return !member_text(put->bytes, name).empty(); };
+  const std::string_view state = member_text(put->bytes, "state");
+  if (state == R"("done")") return kDone;
+  if (state == R"("failed")") return kFailed;
+  if (state == R"("charge")") return kCharge;
+  if (state == R"("budget")") return kBudget;
+  if (state == R"("step")")
+    return has("result") ? kStepResult : has("started") ? kStepStart : kStepRemoval;
+  return has("parent") ? kSpawn : kOther;
 }
 
 std::string child_id(std::string_view parent, std::string_view name) {

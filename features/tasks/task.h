@@ -129,13 +129,28 @@ struct TaskReport {
   std::string started;  // the id of a run that must be the only one
 };
 
+// What a write does to a task, as far as can be told without parsing it.
+enum class TaskWrite : std::uint8_t {
+  kOther,
+  kDone,
+  kFailed,
+  kSpawn,
+  kCharge,
+  kBudget,
+  kStepStart,
+  kStepResult,
+  kStepRemoval,
+};
+[[nodiscard]] TaskWrite task_write_of(const Entry& write);
 // True for a charge, a step or a new budget, none of which ends an attempt.
-[[nodiscard]] bool amends_task(const Entry& write);
-[[nodiscard]] bool is_report_or_charge(const Entry& write);
-[[nodiscard]] bool stores_step(const Entry& write);
-[[nodiscard]] bool is_spawn(const Entry& write);
-[[nodiscard]] inline bool keeps_task_claim(const Entry& write) {
-  return amends_task(write) || is_spawn(write);
+[[nodiscard]] constexpr bool amends_task(TaskWrite write) {
+  return write >= TaskWrite::kCharge;
+}
+[[nodiscard]] constexpr bool keeps_task_claim(TaskWrite write) {
+  return write >= TaskWrite::kSpawn;
+}
+[[nodiscard]] constexpr bool is_report_or_charge(TaskWrite write) {
+  return write == TaskWrite::kDone || write == TaskWrite::kFailed || write == TaskWrite::kCharge;
 }
 // "PARENT.NAME", or an id with a hash if that would be invalid or ambiguous.
 [[nodiscard]] std::string child_id(std::string_view parent, std::string_view name);

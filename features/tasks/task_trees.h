@@ -63,6 +63,11 @@ class TaskTrees {
  public:
   [[nodiscard]] TaskNode* find(std::string_view id);
   [[nodiscard]] const TaskNode* find(std::string_view id) const;
+  // True if `accepts` takes the Task, or the TaskNode of one of its ancestors.
+  [[nodiscard]] bool is_or_descends_from(const auto& task, const auto& accepts) const {
+    const TaskNode* const node = find(task.id);
+    return accepts(task) || (node != nullptr && node->nearest(accepts) != nullptr);
+  }
   // `parent` may be null. REQUIRES: the task has no node.
   TaskNode& add(const Task& task, TaskNode* parent);
   // Its ancestors go on counting it. REQUIRES: it has no children.

@@ -206,6 +206,7 @@ struct HeldClaim {
   bool repeated = false;                       // this caller already held the claim
   std::map<std::string, std::string> results_json = {};  // of a task; see HeldTask
   std::vector<std::string> results_omitted = {};
+  std::string fence = {};
 };
 struct ClaimOptions {
   std::chrono::milliseconds ttl{30'000};  // its time, from the grant and each renewal

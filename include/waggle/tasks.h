@@ -74,6 +74,8 @@ struct TaskGroupView {
   std::vector<std::string> rates = {};
 };
 
+class UsedSteps;
+
 struct WantedTask {
   std::vector<std::string> can = {};      // what this worker is capable of
   std::string ids = "*";                  // only tasks whose ids match
@@ -102,6 +104,9 @@ struct HeldTask {
   std::map<std::string, DependencyEnd> outcomes = {};  // by id, if the task has `always`
   std::string parent = {};                             // the task that spawned it
   std::map<std::string, std::string> steps_json = {};  // the results that earlier attempts stored
+  // Set WAGGLE_TASK_FENCE to this for a process that the work starts, to fence its writes too.
+  std::string fence = {};
+  std::shared_ptr<UsedSteps> used_steps = {};  // for TaskBoard::step()
 };
 
 // While it lives, all that this thread writes to the agent's swarm is refused once that attempt has

@@ -16,6 +16,8 @@
 #include "crdt/small_types.h"
 #include "crdt/stub.h"
 #include "protocol/message.h"
+#include "protocol/task_attempt.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
 
@@ -87,6 +89,11 @@ struct ClaimResult {
   std::map<std::string, Stub> detached_results{};
   std::vector<PrefetchedTask> prefetched{};
   bool held_back = false;  // tasks are ready, and `text` says why this worker got none
+  SwarmMark swarm{};       // of a task that was taken
+
+  [[nodiscard]] TaskAttempt attempt() const {  // REQUIRES: a task was taken
+    return {pattern.substr(kTaskKeys.size()), token, swarm};
+  }
 };
 
 }  // namespace waggle

@@ -148,7 +148,7 @@ inline constexpr int kFields<EphemeralState> = 6;
 template <>
 inline constexpr int kFields<ClaimRequest> = 20;
 template <>
-inline constexpr int kFields<ClaimResult> = 17;
+inline constexpr int kFields<ClaimResult> = 18;
 template <>
 inline constexpr int kFields<PrefetchedTask> = 3;
 template <>
@@ -200,7 +200,7 @@ inline constexpr int kFields<Context> = 4;
 template <>
 inline constexpr int kFields<Mutation> = 9;
 template <>
-inline constexpr int kFields<TaskAttempt> = 2;
+inline constexpr int kFields<TaskAttempt> = 3;
 template <>
 inline constexpr int kFields<Outcome> = 16;
 template <>

@@ -49,6 +49,19 @@ BOOST_AUTO_TEST_CASE(a_retry_skips_its_steps_and_a_budget_holds_back_its_childre
   BOOST_TEST(take(board.tree("r", true)).back().result_json == "1");
 }
 
+BOOST_AUTO_TEST_CASE(a_task_from_claim_uses_a_step_name_once) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  TaskBoard board(*ada);
+  take(board.add({.title = "t", .backoff = 0ms, .id = "t"}));
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const HeldTask task = take(board.claim());
+    BOOST_TEST(board.step(task, "ask", [] { return "1"; }).value() == "1");
+    BOOST_TEST(!board.step(task, "ask", [] { return "2"; }).has_value());
+    BOOST_TEST(board.fail(task.id, "again").has_value());
+  }
+}
+
 BOOST_AUTO_TEST_CASE(work_that_was_replaced_writes_only_outside_its_scope) {
   const auto hive = serve();
   const auto ada = join(member(*hive, "ada"));

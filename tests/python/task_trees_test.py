@@ -9,6 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import program
+import proxy
 import waggle
 from program import PATIENCE
 
@@ -149,6 +150,22 @@ class TaskTrees(program.Case):
         self.assertEqual((self.ada.get("doc"), self.ada.get("log")), ({"a": 1}, 1))
         self.assertEqual(self.tree("t")[0]["cost"], 0.5)
         self.assertTrue(pool.submit(self.ada.put, "k", 1).result().changed)
+
+    def test_the_fence_follows_the_store_and_reaches_subprocesses(self) -> None:
+        port = int(self.endpoint.rpartition(":")[2])
+        self.addCleanup(proxy.Proxy("127.0.0.2", "127.0.0.1", [port]).close)
+        relayed = self.enterContext(waggle.Agent("bob", f"127.0.0.2:{port}", timeout=PATIENCE))
+        unrelated = self.enterContext(waggle.SwarmCoordinator()).client()
+        put = [program.PROGRAM, "state", "put", "k", "1", "--coordinator", self.endpoint]
+        self.ada.task_add("t", task_id="t")
+        with self.assertRaises(waggle.Denied), self.ada.next_task() as task:
+            with waggle.unfenced():
+                self.replace(task)
+            self.assertRaises(waggle.Denied, relayed.put, "k", 1)
+            self.assertIn("has been replaced",
+                          subprocess.run(put, capture_output=True, text=True, check=False).stderr)
+            self.assertTrue(unrelated.put("k", 1).changed)
+        self.assertEqual(subprocess.run(put, capture_output=True, check=False).returncode, 0)
 
     def test_a_program_that_a_worker_starts_is_fenced(self) -> None:
         self.ada.task_add("t", task_id="t")

@@ -15,7 +15,7 @@ bool ends_claim(const Entry& entry) {
   const auto* put = std::get_if<PutOp>(&entry.op);
   if (put == nullptr) return true;
   const Result<TaskReport> report = read_task_report(put->bytes);
-  return report && report->kind != TaskReport::Kind::kReopen && !amends_task(entry);
+  return report && report->kind != TaskReport::Kind::kReopen && !amends_task(task_write_of(entry));
 }
 
 // A repeated grant is made after its claim's record, so each later revision is a candidate.

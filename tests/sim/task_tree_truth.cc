@@ -41,7 +41,7 @@ bool TaskTreeTruth::take(const Task* before, const Task& task, std::string_view 
         found("tasks", fmt::format("the step {} of {} has lost its result", name, task.id));
 
   Task expected = *before;
-  const bool amends = by != nullptr && amends_task(by->entries.front());
+  const bool amends = by != nullptr && amends_task(task_write_of(by->entries.front()));
   if (amends) {
     const TaskReport report =
         read_task_report(std::get<PutOp>(by->entries.front().op).bytes).value();

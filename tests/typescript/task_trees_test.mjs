@@ -1,6 +1,8 @@
 // Trees, steps and fenced work.
 
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { PATIENCE, scenario, until } from "./fixture.mjs";
@@ -86,6 +88,13 @@ await scenario("replaced work writes only where it says so", async (swarm) => {
     ])
       await assert.rejects(write, { reason: "stale_token" });
     await waggle.unfenced(() => ada.put("log", 1));
+    const library = import.meta.resolve("../../bindings/typescript/dist/index.js");
+    const script = `const { Client, unfenced } = await import("${library}");
+      const client = new Client({ url: "${swarm.directUrl}" });
+      console.log(await client.put("k", 1).catch((error) => error.reason));
+      await unfenced(() => client.put("log", 2));`;
+    const child = await promisify(execFile)(process.execPath, ["-e", script]);
+    assert.equal(child.stdout, "stale_token\n");
   });
   await assert.rejects(handle.put("k", 1), waggle.Denied);
   await ada.put("after", 1);

@@ -66,7 +66,7 @@ AgentRuntimeOptions runtime_options(const Arguments& given) {
   options.group_keys = given.texts("group_keys");
   options.accept_new_store = given.flag("accept_new_store");
   options.explain = true;
-  options.attempt = inherited_attempt(given.text("swarm"), given.text("endpoint"));
+  options.attempt = inherited_attempt();
   options.interval = value_or_throw(cli::interval_from(given));
   if (given.has("subscribe")) {
     options.partial.emplace();

@@ -11,7 +11,6 @@
 #include "ops/operation.h"
 #include "ops/secret_masking.h"
 #include "protocol/calls/rounds.h"
-#include "runtime/inherited_attempt.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::python {
@@ -66,7 +65,6 @@ PYBIND11_MODULE(_native, module) {
   module.def("duration_millis", [](const std::string& text) {
     return value_or_throw(waggle::cli::parse_duration(text));
   });
-  module.def("canonical_coordinator", &waggle::canonical_coordinator);
   module.def("coordinator_or_default", &waggle::coordinator_or_default);
   module.def("user_settings", &user_settings);
   module.def("mask_secrets",

@@ -15,7 +15,7 @@ from typing import Any, Self, TypeAlias, TypeVar, cast
 from . import _native
 from ._callers import new_caller
 from ._feeds import AreaFeed, StateRequestFeed
-from ._fence import Fence, follow_threads
+from ._fence import Fence, follow_work
 from ._nowait import NoWait, ReplyFuture
 from ._pool import Pool, StopEvent
 from ._session import FencedSession, Results, Session, in_handler, log
@@ -230,7 +230,7 @@ class AgentBase(FileOperations[R]):
     @contextlib.contextmanager
     def _working_on(self, task: Task) -> Iterator[None]:
         task._worker = self
-        follow_threads()
+        follow_work()
         with task._follow_ups, task._fence.applied():
             yield
 

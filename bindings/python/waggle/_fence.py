@@ -3,18 +3,20 @@
 import contextlib
 import contextvars
 import functools
+import os
+import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeAlias
+from typing import Any
 
-Place: TypeAlias = tuple[str, str]  # a coordinator and a swarm
+_ENV_POSITION = 11  # among the arguments of Popen.__init__()
 
 
 class Fence:
-    def __init__(self, place: Place | None, attempt: str) -> None:
-        """Without a place, it lifts the fences of all swarms."""
-        self.place = place
+    def __init__(self, swarm: str | None, attempt: str) -> None:
+        """Without a swarm, it lifts the fences of all swarms."""
+        self.swarm = swarm
         self.attempt = attempt
         # A thread or an asyncio task can outlive the work that started it. Once the task is done,
         # no attempt can follow.
@@ -43,12 +45,13 @@ def _call_with(fences: tuple[Fence, ...], function: Callable[..., Any], /, *args
 
 
 @functools.cache
-def follow_threads() -> None:
-    """From now on, new threads and the jobs of thread pools inherit their creator's fences.
+def follow_work() -> None:
+    """From now on, threads, the jobs of thread pools and subprocesses inherit the fences.
 
-    Python does not pass on context variables there, so this wraps the two methods.
+    Python does not pass on context variables there, so this wraps three methods.
     """
     start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+    open_process = subprocess.Popen.__init__
 
     @functools.wraps(start)
     def start_fenced(thread: Any) -> None:
@@ -63,13 +66,23 @@ def follow_threads() -> None:
         # The pool may start a thread, which will also run the jobs of others.
         return _call_with((), submit, pool, _call_with, fences, *args, **kwargs)
 
+    @functools.wraps(open_process)
+    def open_fenced(*args: Any, **kwargs: Any) -> None:
+        if (attempt := current_attempt()) is not None and len(args) <= _ENV_POSITION:
+            given = kwargs.get("env")
+            kwargs["env"] = {**(os.environ if given is None else given),
+                             "WAGGLE_TASK_FENCE": attempt}
+        open_process(*args, **kwargs)
+
     setattr(threading.Thread, "start", start_fenced)
     setattr(ThreadPoolExecutor, "submit", submit_fenced)
+    setattr(subprocess.Popen, "__init__", open_fenced)
 
 
-def current_attempt(place: Place) -> str | None:
+def current_attempt(swarm: str | None = None) -> str | None:
+    """That of the innermost task, or of the innermost one in a swarm of that name."""
     for fence in _fences.get():
-        if fence.applies and fence.place in (place, None):
+        if fence.applies and (swarm is None or fence.swarm in (swarm, None)):
             return fence.attempt
     return None
 

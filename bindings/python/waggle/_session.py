@@ -122,7 +122,7 @@ class Session:
         # By claim pattern. Each is told the outcome if the application reports that task itself.
         self.open_tasks: dict[str, Callable[[str], None]] = {}
         self.id = self.native.id()
-        self.place = _native.canonical_coordinator(options["endpoint"]), options["swarm"]
+        self.swarm: str = options["swarm"]
         self.has_data = bool(options["data"])
         self.unstored: WaggleError | None = None  # of a nowait write, until wait_stored() raises it
         self._loss_key = object()  # outlives the session in _lifetime.losses
@@ -160,7 +160,7 @@ class Session:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
             else:
-                if (attempt := current_attempt(self.place)) is not None:
+                if (attempt := current_attempt(self.swarm)) is not None:
                     calls = [{**call, "attempt": attempt} for call in calls]
                 self._start(ticket, list(map(with_caller, calls)), may_upload)
         except BaseException:

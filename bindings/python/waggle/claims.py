@@ -87,7 +87,7 @@ class Task(Claim):
         self._reported: str | None = None  # the outcome, if the work reported it itself
         self._on_stop: Callable[[], None] | None = None
         self._follow_ups = FollowUps()
-        self._fence = Fence(session.place, f"{self.id}@{grant['token']}")
+        self._fence = Fence(session.swarm, grant["fence"])
         self._steps: dict[str, dict[str, Any]] = grant["task"].get("steps", {})
         self._used_steps: dict[str, object] = {}
         self._worker: Any = None  # the agent, once the work has started

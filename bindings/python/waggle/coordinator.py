@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Literal, Self, TypeVar
 
 from . import _lifetime, _native
-from ._fence import Place, current_attempt
+from ._fence import current_attempt
 from ._schemas import schema_text
 from ._simulation import SimulationThread
 from ._transfers import FileOperations, ReadAttempts, download, loaded, stored
@@ -32,9 +32,9 @@ class Client(FileOperations[Reply]):
     """Runs operations on the committed state. Only Ctrl-C and close() stop a transfer."""
 
     def __init__(self, lend: Callable[[], AbstractContextManager[_native.Client]],
-                 place: Callable[[], Place]) -> None:
+                 swarm: str) -> None:
         self._lend = lend
-        self._place = place
+        self._swarm = swarm
 
     def get_file(self, key: str, file: File) -> Reply:
         """Like Agent.get_file()."""
@@ -58,7 +58,7 @@ class Client(FileOperations[Reply]):
         return self._run(make_call(op, arguments, durations))
 
     def _run(self, call: Call) -> Reply:
-        if (attempt := current_attempt(self._place())) is not None:
+        if (attempt := current_attempt(self._swarm)) is not None:
             call = {**call, "attempt": attempt}
         with self._lend() as client:
             return checked(json.loads(client.run(to_json(stored(client, call, lambda: None)))))
@@ -134,8 +134,7 @@ class SwarmCoordinator:
 
     def client(self, swarm_id: str = "default") -> Client:
         """Runs operations on the committed state, without joining the swarm."""
-        return Client(lambda: self._lend(swarm_id),
-                      lambda: (_native.canonical_coordinator(self.endpoint), swarm_id))
+        return Client(lambda: self._lend(swarm_id), swarm_id)
 
     def broadcast_message(self, from_agent: str, message: Any, swarm_id: str | None = None) -> int:
         """Sends a message to all other members, and returns how many got it.

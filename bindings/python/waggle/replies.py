@@ -1187,13 +1187,16 @@ class TaskGrantReply(Reply):
     held_back: bool
     granted: bool
     attempt: int
+    fence: str
     outcomes: dict[str, DependencyOutcome]
     results: dict[str, Any]
     results_omitted: list[str]
     prefetched: int
 
     @overload
-    def __getitem__(self, name: Literal["pattern", "reason", "text", "task_id"]) -> str: ...
+    def __getitem__(self, name: Literal[
+        "pattern", "reason", "text", "task_id", "fence"
+    ]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal["ok", "held_back", "granted"]) -> bool: ...

@@ -473,14 +473,18 @@ export class Agent extends Client {
   private async attempt<Body, T extends Input | void>(
     lease: TaskLease,
     work: (task: Task<Body>) => T | Promise<T>,
-    options: Omit<AttemptOptions, "closed" | "report" | "place">,
+    options: Omit<AttemptOptions, "closed" | "report" | "source">,
   ): Promise<Ending<T>> {
-    const [{ grant }, { closed, report, place }] = [lease, this.connection];
+    const [{ grant }, source] = [lease, this.connection];
+    const { closed, report } = source;
     if (grant.task.deadline_ms) void lease.enforceDeadline(grant.task.deadline_ms);
     this.openTasks.set(grant.pattern, lease);
-    const ending = await new Attempt(this, grant, lease, { closed, report, place, ...options }).run(
-      work,
-    );
+    const ending = await new Attempt(this, grant, lease, {
+      closed,
+      report,
+      source,
+      ...options,
+    }).run(work);
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);
     // After close(), it may still have to be reported.
     if (!closed.aborted) this.holdings.forget("claim", grant.pattern, grant.token);

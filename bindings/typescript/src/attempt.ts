@@ -36,8 +36,8 @@ export interface AttemptOptions {
   report: (error: unknown) => void;
   /** Aborted when the agent has been closed. */
   closed: AbortSignal;
-  /** That of the agent's connection. */
-  place: string;
+  /** The agent's connection. */
+  source: object;
 }
 
 const STORED_LENGTH = 4096; // the server shortens a failure further, to its limits in bytes
@@ -81,10 +81,7 @@ export class Attempt {
     const { cancelled, supervisor } = this.options;
     const interrupted = supervisor?.working;
     const scope = new Scope(this.lease.lost, cancelled, interrupted);
-    const fence = {
-      place: this.options.place,
-      attempt: `${this.grant.task_id}@${this.grant.token}`,
-    } as Fence;
+    const fence: Fence = { source: this.options.source, attempt: this.grant.fence };
     const calls = new WorkCalls(this.agent, this.grant, scope, this.options);
     let task: Task<Body> | undefined;
     try {
@@ -160,6 +157,7 @@ export class Attempt {
       charge: (amount) => calls.charge(amount),
       step: (...args) => calls.step(...args),
       id,
+      fence: this.grant.fence,
       parent,
       title,
       body,

@@ -28,6 +28,8 @@ export interface Task<Body = Json> extends Claim, TaskCalls {
   readonly parent: string | undefined;
   /** The worker's agent, with its writes fenced by this task wherever they are made. */
   readonly agent: Agent;
+  /** The value of WAGGLE_TASK_FENCE, for a process that the work starts synchronously. */
+  readonly fence: string;
   readonly title: string;
   readonly body: Body;
   /** The results of the tasks that it waited for, by id. */

@@ -253,7 +253,7 @@ export class Client extends Operations {
 
   /** The handle `task.agent` replaces this. */
   protected get fence(): Fence | undefined {
-    return currentFence(this.connection.place);
+    return currentFence(this.connection);
   }
 
   private attemptArgument(): { attempt: string } | undefined {

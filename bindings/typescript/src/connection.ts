@@ -35,8 +35,6 @@ export class Connection {
   private readonly lifetime = new Scope();
   readonly closed: AbortSignal = this.lifetime.signal;
   readonly timeout: number;
-  /** The same for all connections that are known to lead to one swarm. */
-  readonly place: string;
   /** Milliseconds that a call may go on after its time. Only the default timeout grants any. */
   readonly extension: () => number;
   readonly link = new Link();
@@ -54,8 +52,6 @@ export class Connection {
     const all = [options.url]
       .flat()
       .map((url) => new Transport(url, options.token, options.swarm, this.link));
-    const address = String(options.url).replaceAll("//localhost", "//127.0.0.1");
-    this.place = `${address.replace(/\/+$/, "")} ${options.swarm ?? options.token}`;
     this.extension = () => (options.timeout ? 0 : this.link.timeLeft(this.timeout));
     this.servers = new Servers(all, this.timeout, this.closed);
     const limit = options.longRequests ?? (IN_BROWSER ? LONG_REQUESTS_IN_BROWSERS : Infinity);

@@ -1,9 +1,9 @@
-// Makes the writes of a task's work part of its attempt, which the coordinator checks. Browsers
+// Makes the writes of a task's work part of its attempt, which the task's swarm checks. Browsers
 // cannot follow the work through its promises, so there only `task.agent` is fenced.
 
 export interface Fence {
-  /** The servers and the swarm. */
-  readonly place: string;
+  /** The connection that has claimed the task. */
+  readonly source?: object;
   /** Undefined once the task is done, since no attempt can follow that. */
   attempt?: string | undefined;
 }
@@ -13,22 +13,58 @@ interface Storage {
   run<T>(store: readonly Fence[], action: () => T): T;
 }
 
-const { process } = globalThis as {
-  process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage } };
-};
-let fences: Storage | undefined; // the innermost first
-
-export function withFence<T>(fence: Fence, action: () => T): T {
-  const hooks = fences ? undefined : process?.getBuiltinModule?.("node:async_hooks");
-  fences ??= hooks && new hooks.AsyncLocalStorage();
-  return fences ? fences.run([fence, ...(fences.getStore() ?? [])], action) : action();
+interface Builtins {
+  "node:async_hooks": { AsyncLocalStorage: new () => Storage };
+  "node:child_process": {
+    ChildProcess: { prototype: { spawn(options: { envPairs?: string[] }): unknown } };
+  };
 }
 
-export function currentFence(place: string): Fence | undefined {
-  return fences?.getStore()?.find((one) => one.place === place && one.attempt);
+const VARIABLE = "WAGGLE_TASK_FENCE";
+const { process } = globalThis as {
+  process?: {
+    env: Record<string, string | undefined>;
+    getBuiltinModule?<Name extends keyof Builtins>(name: Name): Builtins[Name];
+  };
+};
+const inherited = inheritedFences();
+let fences: Storage | undefined; // the innermost first
+
+function inheritedFences(): Fence[] {
+  try {
+    return process?.env[VARIABLE] ? [{ attempt: process.env[VARIABLE] }] : [];
+  } catch {
+    return []; // Deno may lack the permission
+  }
+}
+
+/** From now on, promises and child processes inherit the fences. */
+function followWork(): Storage | undefined {
+  if (!process?.getBuiltinModule) return undefined;
+  const { prototype } = process.getBuiltinModule("node:child_process").ChildProcess;
+  const { spawn } = prototype;
+  prototype.spawn = function (options) {
+    if (!fences?.getStore() || !options.envPairs) return spawn.call(this, options);
+    const others = options.envPairs.filter((pair) => !pair.startsWith(`${VARIABLE}=`));
+    const envPairs = [...others, `${VARIABLE}=${currentFence()?.attempt ?? ""}`];
+    return spawn.call(this, { ...options, envPairs });
+  };
+  return new (process.getBuiltinModule("node:async_hooks").AsyncLocalStorage)();
+}
+
+export function withFence<T>(fence: Fence, action: () => T): T {
+  fences ??= followWork();
+  return fences ? fences.run([fence, ...(fences.getStore() ?? inherited)], action) : action();
+}
+
+/** That of the innermost task which `source` has claimed, or else of the innermost task. */
+export function currentFence(source?: object): Fence | undefined {
+  const open = (fences?.getStore() ?? inherited).filter((one) => one.attempt);
+  return open.find((one) => source && one.source === source) ?? open[0];
 }
 
 /** The writes of `action` are not part of a task, so they apply even if that was lost. */
 export function unfenced<T>(action: () => T): T {
-  return fences?.getStore() ? fences.run([], action) : action();
+  if (inherited.length > 0) fences ??= followWork();
+  return fences ? fences.run([], action) : action();
 }

@@ -120,6 +120,7 @@ TaskGrantReply: A claimed task
   task_id string: Task id
   task TaskRecord: The task
   attempt integer: Number of this attempt, from 1
+  fence string: As the argument `attempt`, it fences a write by this attempt
   outcomes? {DependencyOutcome}: For an `always` task, those of its readable dependencies, by id
   results? {any}: Results of the tasks that it waited for, by id
   results_omitted? string[]: Those whose results are too large to include, or not readable

@@ -75,7 +75,7 @@ class TaskTrees(program.Case):
         self.work(1, f"""trap '' TERM; waggle task fail t; waggle state put cleaned 1; {nested} one
                          waggle task claim; {nested} two; waggle state put k three
                          waggle state put k elsewhere --swarm other
-                         WAGGLE_FENCE_TOKEN= waggle state put log 1""", "--count", "1")
+                         WAGGLE_TASK_FENCE= waggle state put log 1""", "--count", "1")
         self.assertEqual([self.out("state", "get", key).strip() for key in ("cleaned", "k", "log")],
                          ["1", "one", "1"])
         self.assertEqual(self.out("state", "get", "k", "--swarm", "other").strip(), "elsewhere")

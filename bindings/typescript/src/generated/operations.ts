@@ -75,7 +75,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   claim_list: { reads: true, durations: [], fields: ["claims"], receives: false, holds: [] },
   guard_check: { reads: true, durations: [], fields: ["blocked"], receives: false, holds: [] },
   task_add: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
+  task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt", "fence"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
   task_done: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: true, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
   task_fail: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
   task_wait: { reads: true, durations: ["wait"], fields: ["tasks", "all_done"], receives: false, holds: [] },

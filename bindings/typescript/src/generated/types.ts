@@ -3456,6 +3456,8 @@ export type TaskGrantReply = {
   granted?: boolean;
   /** Number of this attempt, from 1 */
   attempt: number;
+  /** As the argument `attempt`, it fences a write by this attempt */
+  fence: string;
   /** For an `always` task, those of its readable dependencies, by id */
   outcomes?: { [name: string]: DependencyOutcome };
   /** Results of the tasks that it waited for, by id */
