@@ -519,6 +519,15 @@ void write(wire::Mutation::Builder to, const Mutation& mutation) {
   write_list(mutation.entries, [&](unsigned size) { return to.initEntries(size); }, write_entry);
   if (mutation.fence) to.initOrigin().setFenceToken(mutation.fence.value());
   if (mutation.resends) write_cursor(to.initResends(), *mutation.resends);
+  if (mutation.remote) {
+    auto remote = to.initRemote();
+    remote.setOutbox(mutation.remote.outbox.value());
+    remote.setNumber(mutation.remote.number.value());
+    remote.setConfirmed(mutation.remote.confirmed.value());
+    remote.setAfter(mutation.remote.after.value());
+    remote.setIsAuthor(mutation.remote.is_author);
+    remote.setStored(mutation.remote.stored);
+  }
   if (!mutation.attempt) return;
   auto attempt = to.initAttempt();
   attempt.setTask(text_of(mutation.attempt.task));
@@ -539,6 +548,13 @@ Mutation read(wire::Mutation::Reader from) {
   mutation.hlc = {from.getHlc()};
   mutation.kind = read_enum<MutationKind>(from.getKind());
   if (from.hasResends()) mutation.resends = read_cursor(from.getResends());
+  if (const auto remote = from.getRemote(); remote.getOutbox() != 0)
+    mutation.remote = {Incarnation(remote.getOutbox()),
+                       Seq(read_number(remote.getNumber(), "number")),
+                       Seq(read_number(remote.getConfirmed(), "confirmed")),
+                       Seq(read_number(remote.getAfter(), "after")),
+                       remote.getIsAuthor(),
+                       remote.getStored()};
   if (from.hasAttempt())
     mutation.attempt = {read_text(from.getAttempt().getTask(), "task id", limits::kIdBytes),
                         FenceToken(read_number(from.getAttempt().getToken(), "token")),

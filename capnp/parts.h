@@ -170,7 +170,7 @@ constexpr EnumRange range_of(Packing) {
   return {1, 4, "compression"};
 }
 constexpr EnumRange range_of(AwaitSubject) {
-  return {0, 2, "subject of a wait"};
+  return {0, 3, "subject of a wait"};
 }
 constexpr EnumRange range_of(AttemptEnd) {
   return {0, 7, "end of an attempt"};

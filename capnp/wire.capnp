@@ -243,6 +243,15 @@ struct TaskAttempt {
   swarm @2 :UInt64;
 }
 
+struct RemoteWrite {
+  outbox @0 :UInt64;
+  number @1 :UInt64;
+  confirmed @2 :UInt64;
+  after @3 :UInt64;
+  isAuthor @4 :Bool;
+  stored @5 :Bool;
+}
+
 struct Mutation {
   incarnation @0 :UInt64;
   seq @1 :UInt64;
@@ -257,6 +266,7 @@ struct Mutation {
   kind @10 :UInt8;  # MutationKind
   resends @11 :Cursor;
   attempt @12 :TaskAttempt;  # null: none
+  remote @13 :RemoteWrite;  # null: none
 }
 
 struct Outcome {

@@ -19,6 +19,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       rules(step, ledger, access, filter, claims.table(), gate),
       restores(step, ledger, access),
       resends(ledger),
+      outboxes(step, ledger),
       tasks(step, ledger, rules, claims, restores),
       schedules(step, ledger, access, tasks),
       proposal_rules(step, ledger, members, access, filter),
@@ -36,7 +37,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       key_writer(step, ledger, gate, conflicts, trees, ancestors, jobs),
       dry_runs(step, ledger, gate, presence),
       writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values, spent_offers,
-             resends),
+             resends, outboxes),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
@@ -45,7 +46,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
               &ephemeral,   &presence, &subscriptions, &conflicts,    &expiry,          &publisher,
               &journal,     &realtime, &trees,         &ancestors,    &lost_agents,     &mail,
               &claimants,   &values,   &activity,      &spent_offers, &early_decisions, &schedules,
-              &last_offers, &restores, &resends};
+              &last_offers, &restores, &resends,       &outboxes};
   claims.set_delegate(tasks);
   claims.set_release_observer([this](const Claim& claim) { activity.on_released(claim); });
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });

@@ -72,6 +72,7 @@ struct Swarm {
   WriteRules rules;
   Restores restores;
   ResendGuard resends;
+  RemoteOutboxes outboxes;
   TaskService tasks;
   ScheduleService schedules;
   ProposalRules proposal_rules;

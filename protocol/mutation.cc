@@ -78,6 +78,7 @@ bool has_dependencies(const std::vector<Entry>& entries) {
 std::size_t wire_size(const Mutation& mutation) {
   std::size_t size = 96 + 16 * mutation.context.own_through.size();
   if (mutation.attempt) size += 8 + mutation.attempt.task.size();
+  if (mutation.remote) size += sizeof(RemoteWrite);
   for (const Entry& entry : mutation.entries) {
     size += 64 + entry.key.value().size() + input_bytes(entry.op);
     for (const auto& [name, text] : entry.metadata) size += 32 + name.size() + text.size();

@@ -19,6 +19,7 @@
 #include "crdt/rules/author.h"
 #include "crdt/rules/reason.h"
 #include "protocol/record.h"
+#include "protocol/remote_write.h"
 #include "protocol/task_attempt.h"
 
 namespace waggle {
@@ -124,6 +125,7 @@ struct Mutation {
   // without the epoch if the store went back within that epoch. Otherwise it is zero.
   std::optional<Cursor> resends = {};
   TaskAttempt attempt = {};  // whose work has made it
+  RemoteWrite remote = {};
 
   // The token that tells whether it is part of a running task.
   [[nodiscard]] FenceToken work_token() const { return attempt ? attempt.token : fence; }

@@ -21,6 +21,7 @@ constexpr int kKindShift = 3;  // two bits for the MutationKind
 constexpr std::uint8_t kKindMask = 3 << kKindShift;
 constexpr std::uint8_t kResends = 32;
 constexpr std::uint8_t kNewAttempt = 64;
+constexpr std::uint8_t kRemote = 128;
 
 enum PackedOp : std::uint8_t { kPackedPut, kPackedDelete, kPackedClear, kPackedOther };
 constexpr std::uint8_t kPackedOpMask = 3;
@@ -93,7 +94,8 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
-  const auto& [incarnation, seq, context, hlc, entries, fence, kind, resends, attempt] = mutation;
+  const auto& [incarnation, seq, context, hlc, entries, fence, kind, resends, attempt, remote] =
+      mutation;
   const auto& [epoch, seen, own_through, heard] = context;
   const Context& before = last.context;
   const bool cursor = epoch != before.epoch || seen != before.seen || heard != before.heard;
@@ -101,9 +103,11 @@ void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& la
                                                 &OwnThrough::incarnation, &OwnThrough::incarnation);
   out.number(seq.value() - last.seq.value());
   out.signed_number(static_cast<std::int64_t>(hlc.bits - last.hlc.bits));
-  out.u8(bit_if(cursor, kNewCursor) | bit_if(incarnations, kNewIncarnations) |
-         bit_if(fence != last.fence, kNewFence) | std::to_underlying(kind) << kKindShift |
-         bit_if(resends.has_value(), kResends) | bit_if(attempt != last.attempt, kNewAttempt));
+  out.number(bit_if(cursor, kNewCursor) | bit_if(incarnations, kNewIncarnations) |
+             bit_if(fence != last.fence, kNewFence) | std::to_underlying(kind) << kKindShift |
+             bit_if(resends.has_value(), kResends) | bit_if(attempt != last.attempt, kNewAttempt) |
+             bit_if(static_cast<bool>(remote), kRemote));
+  if (remote) out.raw(encode_fields(remote));
   if (resends) {
     out.fixed64(resends->epoch.value());
     out.number(resends->revision.value());
@@ -173,9 +177,11 @@ void MutationReader::read_header() {
   if (increase == 0) in_.fail("expected rising sequence numbers");
   last_.seq = Seq(last_.seq.value() + increase);
   last_.hlc.bits += static_cast<std::uint64_t>(in_.signed_number());
-  const std::uint64_t flags =
-      in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask | kResends | kNewAttempt);
+  const std::uint64_t flags = in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask |
+                                         kResends | kNewAttempt | kRemote);
   last_.kind = static_cast<MutationKind>((flags & kKindMask) >> kKindShift);
+  last_.remote = {};
+  if (Fields fields(in_); (flags & kRemote) != 0) layout(fields, last_.remote);
   last_.resends.reset();
   if ((flags & kResends) != 0)
     last_.resends = {Epoch(in_.fixed64()), Revision(in_.number(limits::kNumberMax))};
@@ -209,6 +215,7 @@ void MutationReader::read(Mutation& mutation) {
   mutation.kind = last_.kind;
   mutation.resends = last_.resends;
   mutation.attempt = last_.attempt;
+  mutation.remote = last_.remote;
   mutation.entries.resize(in_.number(limits::kGroupEntries));
   for (Entry& entry : mutation.entries) read(entry);
 }

@@ -37,6 +37,7 @@ enum class AuxTable : char {
   kResendable = 'F',        // number of a refusal -> its StoredWrite
   kRestores = 'R',          // "latest" -> the last restore and the decisions; restores.cc
   kResendGuard = 'G',       // hash of a resent write or a purged key -> its revision
+  kRemoteOutboxes = 'O',    // hash of an outbox -> its unconfirmed outcomes; remote_outboxes.h
   kReceivedVersions = 'k',  // key -> its version; earlier_versions.cc
   kUploads = 'u',           // key, agent, token -> reservation and stub; then "c" -> check
   kCachedValues = 'v',      // hash(16), key -> a detached value

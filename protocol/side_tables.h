@@ -92,6 +92,8 @@ inline constexpr auto kSideTables = [] {
       {kRestores, kSynced, 0, 1},
       // Evicts the oldest quarter.
       {kResendGuard, kSynced, 0, 1'000'000},
+      // Evicts the longest idle, first among those that are not stored, and notes that it did.
+      {kRemoteOutboxes, kSynced, 0, 100'000},
       // One for each added schedule.
       {kSchedules, kDeferred, kErasedByClear},
       // The bound is for absent keys. Merges the older half of them into one row.

@@ -35,6 +35,8 @@
 
 namespace waggle {
 
+struct RemoteCall;
+
 // Computes a write again from another value of its key; see UpdateCommand::make.
 using Remake = std::shared_ptr<const std::function<Result<std::vector<Entry>>(const Record*)>>;
 
@@ -72,6 +74,7 @@ struct Pending {
   Intent intent;
   Remake remake;  // null unless this process made it as a patch
   AppliedPatch applied;
+  std::shared_ptr<const RemoteCall> remote;
   std::uint32_t rebuilds = 0;  // by this process
   bool derived = false;        // the agent has computed its values from the view
   bool overtaken = false;      // it repeats a patch, and has yet to be applied to the new value

@@ -27,8 +27,9 @@ constexpr std::size_t kRebuildsOfQueueMax = std::size_t{1} << 20;
 // Among agents that patch one key, each round of retries has a winner.
 constexpr std::uint32_t kPatchAttempts = 200;
 
+// The edit of a remote outbox names the write that it builds on, and is refused with that.
 bool has_positions(const Mutation& mutation, const Entry& entry) {
-  return mutation.kind != MutationKind::kAppend && is_edit(entry.op);
+  return mutation.kind != MutationKind::kAppend && !mutation.remote.is_author && is_edit(entry.op);
 }
 
 bool is_computed(const Mutation& mutation, const Entry& entry) {

@@ -177,6 +177,7 @@ void Submitter::send_batch(const std::vector<Pending*>& batch, SendOrder order) 
 
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
+  if (pending.remote) mutation.resends = pending.remote->lost_at;
   if (pending.intent.superseded || pending.sent_as_withdrawn()) {
     mutation.kind = MutationKind::kWithdrawn;
     make_unsatisfiable(mutation);

@@ -131,7 +131,13 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
     const Basis basis = received.received_basis(entries->front());
     options.basis = {basis.seen, true, basis.behind};
   }
-  return writes.add({command.request, *std::move(entries), {}, command.fence, {}, command.attempt},
+  return writes.add({command.request,
+                     *std::move(entries),
+                     {},
+                     command.fence,
+                     {},
+                     command.attempt,
+                     command.remote},
                     options);
 }
 

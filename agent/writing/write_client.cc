@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/writing/remote_context.h"
 #include "crdt/extensions.h"
 #include "features/claims/claim_record.h"
 #include "protocol/shape.h"
@@ -49,7 +50,7 @@ bool is_unanswered(const Writer& writer, const Outbox& outbox) {
 // Decided once, so that later changes of the subscriptions do not alter what the write means.
 void note_session(Pending& pending, SessionId session, const Follower& follower) {
   pending.made_in = session;
-  if (follower.subscriptions() == nullptr) return;
+  if (follower.subscriptions() == nullptr || pending.mutation.remote.is_author) return;
   for (const Entry& entry : pending.mutation.entries)
     pending.blind.push_back(is_blind(entry, follower));
 }
@@ -104,6 +105,11 @@ void WriteClient::write(const WriteCommand& command, const WriteOptions& options
 }
 
 Status WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
+  // A value that this agent has computed refers to what this agent has read.
+  const RemoteCall* const based =
+      command.remote && command.remote->write.is_author && options.kind != MutationKind::kComputed
+          ? command.remote.get()
+          : nullptr;
   if (Status valid = check(command.entries); !valid) return std::unexpected(valid.error());
   if (!has_room(outbox_, 1, 1))
     return failed(Code::kOverloaded,
@@ -112,7 +118,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
                               outbox_.size(), outbox_.bytes()));
   for (const Entry& entry : command.entries)
     if (std::holds_alternative<ExpectUnchanged>(entry.expect) && !options.derived &&
-        !command.as_of && !entry.base.given && received_.is_ambiguous(entry))
+        !command.as_of && based == nullptr && !entry.base.given && received_.is_ambiguous(entry))
       return failed(Code::kConflict,
                     fmt::format(R"('{}' has changed since it was read, and that event may have )"
                                 R"(crossed this write; read it again, or use "if_version")",
@@ -130,14 +136,18 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   mutation.fence = *fence;
   mutation.attempt = command.attempt;
   mutation.entries = command.entries;
+  mutation.kind = options.kind;
+  if (command.remote) mutation.remote = command.remote->write;
   for (Entry& entry : mutation.entries)
-    if (replaces_part(entry.op) && !options.derived && !entry.base.given) set_targets(entry);
+    if (replaces_part(entry.op) && !options.derived && based == nullptr && !entry.base.given)
+      set_targets(entry);
   const bool has_state = follower_.replica().holds_state();
-  Status valid = command.as_of ? apply_as_of(*command.as_of, mutation)
-                 : has_state   ? set_context(mutation, options, start)
-                               : Status();
+  Status valid = command.as_of      ? apply_as_of(*command.as_of, mutation)
+                 : based != nullptr ? set_remote_context(*based, link_, outbox_, mutation)
+                 : has_state        ? set_context(mutation, options, start)
+                                    : Status();
   if (!valid) return std::unexpected(std::move(valid.error()));
-  if (!options.derived) valid = submitter_.rebuilder().doubts().check(mutation);
+  if (!options.derived && based == nullptr) valid = submitter_.rebuilder().doubts().check(mutation);
   if (!valid) return std::unexpected(std::move(valid.error()));
   for (Entry& entry : mutation.entries)
     if (overwrites(entry.op) && !options.derived)
@@ -145,7 +155,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
     else
       offers_.note_edit(entry.key);
   mutation.hlc = start != nullptr ? start->captured->timestamp : step_.write_timestamp();
-  mutation.kind = options.kind;
+  if (based != nullptr && based->age) mutation.hlc = shifted(mutation.hlc, -based->age->count);
   if (!has_state) first_.note_write();
   Intent intent = options.intent;
   if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
@@ -159,6 +169,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   submitter_.rebuilder().note_added(pending);
   pending.remake = options.remake;
   pending.applied = options.applied;
+  pending.remote = command.remote;
   pending.call = call;
   pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;

@@ -11,6 +11,12 @@
 namespace waggle::coord::inspection {
 namespace {
 
+Result<Document> remote_outbox(Context& context) {
+  return context.swarm.outboxes.describe(context.reader,
+                                         Incarnation(parse_hex_id(context.query.match).value_or(0)),
+                                         context.query.state == "stored");
+}
+
 Result<Document> render_view(Context& context) {
   static const std::map<std::string_view, Result<Document> (*)(Context&)> kViews = {
       {"swarm_summary", swarm_summary}, {"agent_page", agent_page},
@@ -24,6 +30,7 @@ Result<Document> render_view(Context& context) {
       {"mailbox_sizes", mailbox_sizes}, {"why", why},
       {"task_groups", task_groups},     {"task_counts", task_counts},
       {"task_workers", task_workers},   {"task_tree", task_tree},
+      {"remote_outbox", remote_outbox},
   };
   const auto view = kViews.find(context.query.view);
   if (view == kViews.end())

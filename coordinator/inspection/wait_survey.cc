@@ -223,7 +223,8 @@ class WaitSurvey {
   void define_awaits() {
     for (const auto& [id, wait] : swarm_.waits.all()) {
       const Session* session = context_.step.sessions().by_id(id.first);
-      if (session == nullptr || wait.answered) continue;
+      if (session == nullptr || wait.answered || wait.query.subject == AwaitSubject::kCommit)
+        continue;
       const AwaitQuery& query = wait.query;
       if (query.subject == AwaitSubject::kTasks) {
         if (!diagnosis_.may(Act::kRead, task_key(query.tasks[wait.watched]).value())) continue;

@@ -55,6 +55,10 @@ std::size_t WaitService::on_query(const Session& session, RequestId request,
 }
 
 Status WaitService::admit(const Session& session, AwaitQuery& query) {
+  if (query.subject == AwaitSubject::kCommit) {
+    query.tasks.clear();
+    return {};
+  }
   if (query.subject != AwaitSubject::kTasks) {
     Result<AgentId> mailbox = mail_.open(session, query);
     if (!mailbox) return std::unexpected(mailbox.error());
@@ -148,6 +152,8 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
     if (watch_next_task(id, wait) && !time_is_up) return 0;
     unwatch_task(id, wait);
     add_tasks(id, wait.query, result);
+  } else if (wait.query.subject == AwaitSubject::kCommit) {
+    if (ledger_.head() == wait.query.after && !time_is_up) return 0;
   } else {
     const Session* const session = step_.sessions().by_id(id.first);
     mail_.mailboxes().read(
@@ -183,6 +189,8 @@ void WaitService::add(const WaitId& id, Wait wait) {
   by_time_.emplace(wait.until, id);
   if (wait.query.subject == AwaitSubject::kTasks) {
     for_tasks_.insert(id);
+  } else if (wait.query.subject == AwaitSubject::kCommit) {
+    for_commits_.insert(id);
   } else {
     by_mailbox_.emplace(wait.query.mailbox, id);
   }
@@ -197,6 +205,7 @@ void WaitService::remove(WaitId id) {
   by_time_.erase({wait.until, id});
   by_mailbox_.erase({wait.query.mailbox, id});
   for_tasks_.erase(id);
+  for_commits_.erase(id);
   unwatch_task(id, wait);
   awaited_tasks_ -= wait.query.tasks.size();
   for (const std::string& task : wait.query.tasks) tasks_.unpin(task);
@@ -223,7 +232,7 @@ void WaitService::on_commit(const Commit& commit) {
 
 // Answering at the end of a group gives a busy receiver all of the group's messages at once.
 void WaitService::flush() {
-  std::vector<WaitId> due;
+  std::vector<WaitId> due(for_commits_.begin(), for_commits_.end());
   for (const AgentId& agent : std::exchange(new_mail_, {}))
     for (auto next = by_mailbox_.lower_bound({agent, {}});
          next != by_mailbox_.end() && next->first == agent; ++next)

@@ -71,6 +71,7 @@ class WaitService final : public SwarmService {
   std::set<std::pair<Instant, WaitId>> by_time_;
   std::set<std::pair<AgentId, WaitId>> by_mailbox_;
   std::set<WaitId> for_tasks_;
+  std::set<WaitId> for_commits_;
   // A wait cannot end before the one task that it watches, so no other change concerns it.
   std::set<std::pair<std::string, WaitId>> by_task_;
   std::size_t awaited_tasks_ = 0;

@@ -330,6 +330,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   step_.add_group_bytes(wire_size(mutation));
   ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
                             step_.wall_millis());
+  if (mutation.remote) outboxes_.note_outcome(session, mutation, outcome);
   for (const Entry& entry : mutation.entries)
     if (entry.base.after_offer != Hlc{} && session.role == Role::kMember &&
         check_key(entry.key.value()))
@@ -518,7 +519,8 @@ std::optional<Outcome> WritePipeline::check_swarm(const Session& session,
                                                   const Mutation& mutation) {
   const Revision begins = ledger_.state().row().begins;
   if (!begins || session.role != Role::kMember) return std::nullopt;
-  Revision heard = mutation.context.heard;
+  // A remote outbox may be older than the agent that sends its writes.
+  Revision heard = mutation.remote.is_author ? Revision() : mutation.context.heard;
   for (const Entry& entry : mutation.entries)
     heard = std::max(heard, revision_seen(mutation, entry));
   heard = mutation.was_lost() ? mutation.resends->revision
@@ -579,6 +581,8 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
   if (keys_.objects().is_packed(mutation))
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
+  if (auto reply = mutation.remote ? outboxes_.check(session, mutation) : std::nullopt)
+    return *std::move(reply);
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_swarm(session, mutation)) return *std::move(refusal);
   if (auto reply = resends_.check(session.agent, mutation)) return *std::move(reply);
@@ -611,6 +615,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   author.own_through = mutation.context.own_through;
   if (author.incarnation != mutation.incarnation)
     for (OwnThrough& own : author.own_through) own.incarnation = tag_as_client(own.incarnation);
+  if (mutation.remote) outboxes_.set_author(session, mutation, author);
   author.appends = mutation.kind == MutationKind::kAppend;
   KeyspaceHandler* owner = nullptr;
   if (first.key.value().starts_with('~'))

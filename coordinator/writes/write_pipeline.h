@@ -25,6 +25,7 @@
 #include "coordinator/values/value_service.h"
 #include "coordinator/writes/dry_run.h"
 #include "coordinator/writes/key_writer.h"
+#include "coordinator/writes/remote_outboxes.h"
 #include "coordinator/writes/resend_guard.h"
 #include "coordinator/writes/waiting_writes.h"
 #include "protocol/packed_mutations.h"
@@ -35,7 +36,8 @@ class WritePipeline {
  public:
   WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
                 const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs, WriteJobs& jobs,
-                ValueService& values, SpentOffers& spent_offers, ResendGuard& resends)
+                ValueService& values, SpentOffers& spent_offers, ResendGuard& resends,
+                RemoteOutboxes& outboxes)
       : step_(step),
         ledger_(ledger),
         access_(access),
@@ -47,6 +49,7 @@ class WritePipeline {
         values_(values),
         spent_offers_(spent_offers),
         resends_(resends),
+        outboxes_(outboxes),
         waiting_(step) {}
 
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
@@ -121,6 +124,7 @@ class WritePipeline {
   ValueService& values_;
   SpentOffers& spent_offers_;
   ResendGuard& resends_;
+  RemoteOutboxes& outboxes_;
   WaitingWrites waiting_;
   WaitingWrites::Write write_;  // the mutation that is being processed
   // The rest of a submit keeps its place, or writers of one key would alternate write by write.

@@ -40,6 +40,7 @@
 namespace waggle {
 
 class SequenceView;
+struct TextSteps;
 
 // In positions of what its author saw; of several edits each in the positions that the ones before
 // leave. First `removed` units go from `at` on, then what is inserted comes there: of a text at
@@ -80,6 +81,8 @@ class Sequence {
   // The names of the units that the author sees, in order. A base unit has revision 0, and its
   // number among the base units as its offset. REQUIRES: reaches(author.seen).
   [[nodiscard]] std::vector<UnitRef> units_seen(const Author& author) const;
+  // `reader` may be 0. REQUIRES: reaches(since), and the units are kScalar.
+  [[nodiscard]] TextSteps steps_since(Revision since, Incarnation reader) const;
 
   [[nodiscard]] Revision base() const { return base_; }
   [[nodiscard]] bool reaches(Revision seen) const { return seen >= base_; }

@@ -16,6 +16,7 @@
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/api/value_routes.h"
 #include "gateway/http/auth/origin.h"
+#include "gateway/http/members/outbox_calls.h"
 #include "ops/health.h"
 #include "ops/nearest.h"
 #include "runtime/io/polling/fiber.h"
@@ -127,6 +128,13 @@ Response serve_identity(const Caller& caller) {
                                      {"version", WAGGLE_VERSION}}));
 }
 
+Response serve_outbox(const RequestHead& request, const Caller& caller, const QueryString& query) {
+  if (!is_get(request)) return wrong_method("GET, HEAD");
+  const Operation& row = outbox_operation();
+  const Result<Request> checked = make_request(row, query_arguments(row.parameters, query));
+  return checked ? describe_outbox(caller, checked->arguments) : error_response(checked.error());
+}
+
 }  // namespace
 
 Gateway::Gateway(GatewayOptions options, Permissions permissions)
@@ -234,6 +242,7 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);
   if (path == "/v1/events") return serve_events(connection.request(), caller, target.query);
+  if (path == "/v1/outbox") return serve_outbox(connection.request(), caller, target.query);
   if (path.starts_with(kApiPrefix))
     if (const Operation* operation = find_operation(path.substr(kApiPrefix.size())))
       return serve_operation(connection, caller, *operation, target.query);

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "crdt/stub.h"
 #include "protocol/call.h"
 #include "protocol/mutation.h"
@@ -16,6 +17,24 @@
 namespace waggle {
 
 struct WriteStart;
+
+// What the application of an HTTP member says about a write that it has numbered.
+struct RemoteCall {
+  // What the application had seen of one key.
+  struct Base {
+    Cursor seen{};
+    bool absent = false;
+    bool unread = false;   // `seen` is only the latest revision that it had heard of
+    bool counted = false;  // the positions of an edit count units that existed at `seen`
+    std::optional<Register> document{};  // of a JSON value, the members that the write replaces
+  };
+
+  RemoteWrite write{};
+  std::vector<Base> bases{};        // by entry; without any, it acts on the latest values
+  std::optional<Millis> age{};      // none: it was made during this membership's connection
+  std::optional<Cursor> lost_at{};  // see Mutation::resends
+};
+using RemoteCallPtr = std::shared_ptr<const RemoteCall>;
 
 struct WriteCommand {
   static constexpr CommandKind kKind{0};
@@ -29,6 +48,7 @@ struct WriteCommand {
       fence{};  // of the claim to write under; 0: of the own one that covers the keys, if any
   std::shared_ptr<WriteStart> start{};  // see agent/writing/write_start.h
   TaskAttempt attempt{};
+  RemoteCallPtr remote{};
 };
 // A write that is made of what the view holds, so that nothing comes in between.
 struct UpdateCommand {
@@ -50,6 +70,7 @@ struct UpdateCommand {
   RecordPtr fetched{};
   std::optional<Cursor> fetched_at{};
   TaskAttempt attempt{};
+  RemoteCallPtr remote{};
 };
 // The write is in the outbox (durable with a data directory) and in the view. For refused work that
 // is sent again, `request` is 0, and the view shows it only once the replica has it.

@@ -198,7 +198,9 @@ inline constexpr int kFields<OwnThrough> = 2;
 template <>
 inline constexpr int kFields<Context> = 4;
 template <>
-inline constexpr int kFields<Mutation> = 9;
+inline constexpr int kFields<Mutation> = 10;
+template <>
+inline constexpr int kFields<RemoteWrite> = 6;
 template <>
 inline constexpr int kFields<TaskAttempt> = 3;
 template <>

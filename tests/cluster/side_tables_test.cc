@@ -92,6 +92,11 @@ std::pair<std::string, std::string> sample_of(AuxTable table) {
       return {"latest", "\x02" + word + "\x01\x01\x02\x03"};
     case AuxTable::kResendGuard:
       return {std::string(32, 'a'), "2"};
+    case AuxTable::kRemoteOutboxes:
+      return {hash,
+              "\x03"
+              "ada" +
+                  wall_time() + "\x01\x02\x00\x00"s};
     case AuxTable::kReceivedVersions:
       return {"k", word + "\x01\x00"s};
     case AuxTable::kSignatures:

@@ -8,7 +8,10 @@
 
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "crdt/sequence/sequence_steps.h"
 #include "ops/record_json.h"
+#include "protocol/await_progress.h"
+#include "protocol/messages/queries.h"
 #include "runtime/conversation.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
@@ -49,6 +52,19 @@ Hello reader_hello(const SwarmId& swarm) {
   return hello;
 }
 
+Json::Array steps_json(const TextSteps& changed) {
+  using enum TextSteps::Kind;
+  Json::Array steps;
+  for (const auto& [kind, units, text] : changed.steps) {
+    const auto count = static_cast<std::int64_t>(units);
+    const Json number = kind == kErase || kind == kOwnErased ? -count : count;
+    steps.push_back(kind == kInsert                   ? Json(text)
+                    : kind == kKeep || kind == kErase ? number
+                                                      : Json(Json::Array(1, number)));
+  }
+  return steps;
+}
+
 class ChangeStream {
  public:
   ChangeStream(const Caller& caller, ChangeWatch& watch, std::unique_ptr<MessagePort> port)
@@ -60,6 +76,11 @@ class ChangeStream {
   Status start(const Arguments& arguments, const std::string& last_event_id) {
     reader_.prefix = arguments.text("prefix");
     if (Status valid = check_key(reader_.prefix); !valid && !reader_.prefix.empty()) return valid;
+    sends_edits_ = arguments.flag("edits");
+    const auto outbox = parse_hex_id(arguments.text("outbox"));
+    if (arguments.has("outbox") && !outbox)
+      return failed(Code::kRejected, R"("outbox": expected 16 hexadecimal digits)");
+    outbox_ = Incarnation(outbox.value_or(0));
     auto port = caller_.open_port();
     if (!port) return std::unexpected(port.error());
     const auto client =
@@ -80,22 +101,24 @@ class ChangeStream {
     reader_.view = since->revision ? view.value_or(last_event_id.empty() ? current : 0) : current;
     base_ = since->revision ? backlog_base(id) : head.revision;
     may_hold_keys_ = !since->revision && id.contains('@');
+    if (id.contains('@') && !backlog_base(id)) held_ = since->revision;
     return {};
   }
 
   void run(const BodyWriter& write) {
     const auto is_gone = [this] { return caller_.is_gone(Millis{0}); };
-    if (caller_.backend.owns) {
-      patience_ = std::max(patience_, kTakeoverPatience);
-      conversation_.stop_when(is_gone);
-    }
+    if (caller_.backend.owns) patience_ = std::max(patience_, kTakeoverPatience);
+    conversation_.stop_when(is_gone);
     const Json ready = Json::object({{"swarm", caller_.options.swarm}});
     if (!write("retry: 1000\n" + event_at(reader_.cursor, "ready", ready))) return;
     heartbeat_at_ = monotonic_now() + kHeartbeatInterval;
-    while (!is_gone() && send_next(write))
-      if (caught_up_)
-        watch_.wait(caller_.swarm(), reader_, heartbeat_at_,
-                    std::bind_front(&ChangeStream::pull, this), is_gone);
+    const ChangeWatch::Source source{std::bind_front(&ChangeStream::await_commit, this),
+                                     std::bind_front(&ChangeStream::pull, this), is_gone};
+    while (!is_gone() && send_next(write)) {
+      if (!caught_up_) continue;
+      watch_.wait(caller_.swarm(), reader_, heartbeat_at_, source);
+      held_ = reader_.cursor.revision;
+    }
     if (caller_.is_revoked()) write(error_event({Code::kDenied, "the token was revoked"}));
   }
 
@@ -119,31 +142,63 @@ class ChangeStream {
     return write(events);
   }
 
-  Result<ChangeWatch::Changes> pull(const Cursor& since, const std::string& prefix) {
-    DeltaRequest request;
-    request.request = last_request_ = last_request_.next();
-    request.cursor = since;
-    request.base = base_;
-    request.prefix = prefix;
-    std::optional<Result<ChangeWatch::Changes>> answer;
+  // Calls `make` for each sending, and fills in the session and the request id.
+  template <typename Answer>
+  Result<Answer> ask(const auto& make, Millis wait = {}) {
+    const RequestId id = last_request_ = last_request_.next();
+    std::optional<Result<Answer>> answer;
     Conversation::Asking asking;
-    asking.request = request.request;
+    asking.request = id;
+    asking.for_others = wait > Millis{0};
     asking.build = [&] {
+      auto request = make();
+      request.request = id;
       request.session = conversation_.session();
       return request;
     };
     asking.take = [&](const Message& message) {
-      const auto* chunk = get_if<DeltaChunk>(&message);
+      const auto* reply = get_if<Answer>(&message);
       const auto* error = get_if<ErrorReply>(&message);
-      if (chunk != nullptr && chunk->request == request.request)
-        answer = ChangeWatch::Changes{*chunk, conversation_.welcome().view};
-      if (error != nullptr && error->request == request.request)
-        answer = failed(error->code, error->text);
+      if (reply != nullptr && reply->request == id) answer = *reply;
+      if (error != nullptr && error->request == id) answer = failed(error->code, error->text);
       return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
     };
-    const Status asked = conversation_.ask(asking, monotonic_now() + patience_);
+    const Status asked = conversation_.ask(asking, monotonic_now() + patience_ + wait);
     if (!asked) return std::unexpected(asked.error());
     return *std::move(answer);
+  }
+
+  bool await_commit(Revision after, Millis wait) {
+    const AwaitProgress commit(
+        {.subject = AwaitSubject::kCommit, .wait_millis = wait.count, .after = after},
+        monotonic_now());
+    return ask<QueryResult>([&] { return Query{{}, {}, commit.next(monotonic_now())}; }, wait)
+        .has_value();
+  }
+
+  Result<ChangeWatch::Changes> pull(const Cursor& since, const std::string& prefix) {
+    DeltaRequest request;
+    request.cursor = since;
+    request.base = base_;
+    request.prefix = prefix;
+    return ask<DeltaChunk>([&] { return request; }).transform([this](DeltaChunk chunk) {
+      return ChangeWatch::Changes{std::move(chunk), conversation_.welcome().view};
+    });
+  }
+
+  // With the edits of a text in place of its value, if the reader can apply them.
+  [[nodiscard]] Json describe(const Change& change) const {
+    const Text* const text =
+        change.record->live() ? std::get_if<Text>(&*change.record->value) : nullptr;
+    if (!sends_edits_ || text == nullptr || !held_ || !text->sequence.reaches(*held_))
+      return change_json(change);
+    auto bare = std::make_shared<Record>(*change.record);
+    bare->value = Text();
+    Json out = change_json({change.key, std::move(bare)});
+    out.erase("value");
+    const TextSteps changed = text->sequence.steps_since(*held_, outbox_);
+    if (changed.own_through) out.set("own_through", changed.own_through.value());
+    return out.set("edits", steps_json(changed));
   }
 
   std::string advance(const ChangeWatch::Changes& pulled) {
@@ -166,7 +221,7 @@ class ChangeStream {
     for (std::size_t i = 0; i < chunk.changes.size(); ++i) {
       Revision version = chunk.changes[i].record->version;
       const bool last = i + 1 == chunk.changes.size();
-      Json change = change_json(chunk.changes[i]);
+      Json change = describe(chunk.changes[i]);
       if (last && chunk.complete) {
         change.set("consistent", true);
         version = std::max(version, std::exchange(base_, {}));
@@ -193,6 +248,7 @@ class ChangeStream {
   std::string restart(const Cursor& head, const std::string& reason) {
     reader_.cursor = {head.epoch, {}};
     base_ = head.revision;
+    held_.reset();
     owes_synced_ = true;
     return event_at(reader_.cursor, "reset", Json::object({{"text", reason}}));
   }
@@ -213,6 +269,9 @@ class ChangeStream {
   ChangeWatch::Reader reader_;
   Revision base_;               // 0 except within a backlog; see backlog_cursor()
   bool may_hold_keys_ = false;  // it resumes at revision 0, perhaps within the first commit
+  bool sends_edits_ = false;
+  Incarnation outbox_;
+  std::optional<Revision> held_;  // at which the reader last had all of its keys
   RequestId last_request_;
   Instant heartbeat_at_;
   bool caught_up_ = true;
@@ -228,7 +287,11 @@ const Operation& events_operation() {
       .summary = "Stream changes as server-sent events",
       .parameters = {{"since", ParameterType::kCursor, "",
                       "Start after this cursor; 0 starts with the current state"},
-                     {"prefix", ParameterType::kString, "", "Only keys with this prefix"}}};
+                     {"prefix", ParameterType::kString, "", "Only keys with this prefix"},
+                     {"edits", ParameterType::kFlag, "",
+                      "Send the edits of a shared text instead of its value"},
+                     {"outbox", ParameterType::kString, "",
+                      "The reader has the text that this outbox has inserted"}}};
   return kEvents;
 }
 

@@ -13,7 +13,11 @@
 namespace waggle::gateway::http {
 namespace {
 
-constexpr Millis kPollInterval{100};
+constexpr Millis kPollIntervalMin{2};
+constexpr Millis kPollIntervalMax{100};
+constexpr std::int64_t kMicrosPerFetch = 200;
+// Also bounds how late a change of the rules, or the deletion of the swarm, is noticed.
+constexpr Millis kCommitWait{500};
 constexpr Millis kRulesDelay{500};
 
 // The result of one poll, as it applies to each reader.
@@ -60,7 +64,6 @@ struct ChangeWatch::Waiter {
         entry(owner.groups_.try_emplace(swarm).first),
         position(group().waiters.insert(group().waiters.end(), this)),
         reader(waiting) {
-    if (group().waiters.size() == 1) group().next_poll = monotonic_now() + kPollInterval;
     if (group().poller == nullptr) group().poller = this;
   }
 
@@ -86,29 +89,38 @@ struct ChangeWatch::Waiter {
   bool due = false;
 };
 
-void ChangeWatch::wait(const SwarmId& swarm, Reader& reader, Instant deadline, const Poll& poll,
-                       const std::function<bool()>& is_gone) {
+void ChangeWatch::wait(const SwarmId& swarm, Reader& reader, Instant deadline,
+                       const Source& source) {
   const MutexLock lock(mutex_);
   Waiter waiter(*this, swarm, reader);
   Group& group = waiter.group();
+  // The poller has passed a commit that this reader has yet to fetch.
+  if (reader.cursor.epoch == group.awaited.epoch && reader.cursor.revision < group.awaited.revision)
+    return;
+  const std::int64_t now_micros = 1'000 * (monotonic_now() - Instant{0}).count;
+  paced_until_micros_ = std::clamp(paced_until_micros_ + kMicrosPerFetch, now_micros,
+                                   now_micros + 1'000 * kPollIntervalMax.count);
+  if (group.waiters.size() == 1)
+    group.next_poll =
+        std::max(reader.fetched_at + kPollIntervalMin, Instant{paced_until_micros_ / 1'000});
   while (!waiter.due && monotonic_now() < deadline) {
     const bool polls = group.poller == &waiter;
     if (polls && monotonic_now() >= group.next_poll) {
-      poll_for(group, poll);
+      poll_for(group, source);
+      if (const MutexUnlock unlocked(mutex_); source.is_gone()) return;
       continue;
     }
     const Millis left = (polls ? std::min(deadline, group.next_poll) : deadline) - monotonic_now();
     const MutexUnlock unlocked(mutex_);
-    if (is_gone()) return;
+    if (source.is_gone()) return;
     waiter.signal.wait_interruptibly(std::chrono::milliseconds(left.count));
   }
 }
 
-void ChangeWatch::poll_for(Group& group, const Poll& poll) {
-  // Ask for the oldest cursor and the longest common prefix.
-  Cursor since = group.poller->reader.cursor;
-  std::string prefix = group.poller->reader.prefix;
-  for (const Waiter* waiter : group.waiters) {
+std::pair<Cursor, std::string> ChangeWatch::Group::common_range() const {
+  Cursor since = poller->reader.cursor;
+  std::string prefix = poller->reader.prefix;
+  for (const Waiter* waiter : waiters) {
     const Reader& reader = waiter->reader;
     if (waiter->due) continue;
     if (reader.cursor.epoch == since.epoch)
@@ -116,17 +128,32 @@ void ChangeWatch::poll_for(Group& group, const Poll& poll) {
     prefix.erase(std::ranges::mismatch(prefix, reader.prefix).in1, prefix.end());
   }
   while (!is_utf8(prefix)) prefix.pop_back();
+  return {since, std::move(prefix)};
+}
 
+void ChangeWatch::poll_for(Group& group, const Source& source) {
+  const Revision after = (group.awaited = group.common_range().first).revision;
+  bool has_waited = false;
+  {
+    const MutexUnlock unlocked(mutex_);
+    has_waited = source.await_commit(after, kCommitWait);
+  }
+  group.awaited = {};
+
+  const auto [since, prefix] = group.common_range();
   Result<Changes> changes;
   std::optional<PollResult> result;
   {
     const MutexUnlock unlocked(mutex_);
-    changes = poll(since, prefix);
+    if (source.is_gone()) return;
+    changes = source.poll(since, prefix);
     result.emplace(changes, prefix);
   }
 
   const Instant now = monotonic_now();
-  group.next_poll = now + kPollInterval;
+  group.next_poll = has_waited && changes
+                        ? std::max(now + kPollIntervalMin, Instant{paced_until_micros_ / 1'000})
+                        : now + kPollIntervalMax;
   for (Waiter* waiter : group.waiters) {
     if (waiter->due) continue;
     const bool old_rules = waiter->reader.fetched_at < rules_apply_at_ && rules_apply_at_ <= now;

@@ -7,6 +7,7 @@
 
 #include "gateway/http/api/change_stream.h"
 #include "gateway/http/api/value_routes.h"
+#include "gateway/http/members/outbox_calls.h"
 #include "ops/table/holdings.h"
 #include "ops/table/replies/reply_schema.h"
 
@@ -218,6 +219,7 @@ Json describe_row(const Operation& row) {
       object_with("schema", request_schema(row)).set("example", *parse_json(row.example));
   const bool required = !arguments_schema(row).find("required")->array()->empty();
   Json post = with_body(describe_method(row.name, row.summary, parameters, reply), body, required);
+  if (takes_outbox(row)) post.set("x-waggle-outbox", true);
   Json path = object_with("post", post.set("x-waggle-holds", cli::holdings_json(row)));
   if (reads)
     path.set("get", describe_method(fmt::format("{}_by_query", row.name), row.summary,
@@ -251,6 +253,11 @@ void add_member_paths(Json& paths) {
   paths.set("/v1/members/calls",
             object_with("post", with_body(calls, lines, true, "application/x-ndjson")));
   paths.set("/v1/members/events", object_with("get", events));
+  const Operation& outbox = outbox_operation();
+  paths.set("/v1/outbox",
+            object_with("get", describe_method(outbox.name, outbox.summary,
+                                               with_query(shared_parameters({"swarm"}), outbox),
+                                               named_schema("OutboxReply"))));
 }
 
 void add_value_paths(Json& paths) {

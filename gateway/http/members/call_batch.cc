@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/base64.h"
+#include "gateway/http/members/outbox_calls.h"
 #include "gateway/http/members/resume_json.h"
 #include "ops/durations.h"
 #include "ops/presence/dropped_calls.h"
@@ -51,6 +52,7 @@ CallBatch::Line resume_line(Result<ResumeCommand> command) {
 
 // An offer of an earlier membership is repeated with its state in "resume".
 Result<Request> make_numbered_request(Json call, const AgentId& agent) {
+  if (call.find("outbox") != nullptr) return make_outbox_request(std::move(call), agent);
   const Json* const given = call.find("resume");
   if (given == nullptr || given->text() == nullptr) return make_request(std::move(call), agent);
   std::string state = from_base64(*given->text()).value_or("");

@@ -48,6 +48,8 @@ StreamChange: A key changed
   ...KeyChange
   cursor? string: Cursor to resume from; only on the last change of a commit
   consistent? boolean: True if the changes so far give a state that the swarm has had
+  edits? any[]: Instead of a text's value, the steps from its last consistent state
+  own_through? integer: The last write of the reader's outbox among those edits
 
 StreamReset: Discard the local copy; the whole state follows
   @event changes reset
@@ -87,6 +89,27 @@ Membership: An open membership
   body_bytes? integer: The largest request body that the server accepts
   epoch? string: The swarm's epoch
   resume? string: For the next membership, if this one is `resumable`
+
+OutboxOutcome: What became of a numbered write
+  number integer: Its number in the outbox
+  ...WriteReply?
+
+EpochRange: The revisions of an epoch that the swarm's history contains
+  epoch string: The epoch
+  first integer: Where a restore made it begin, or 0
+  last integer: Its last revision
+
+ResendRange: Lost writes that an operator has asked for
+  after integer: Those after this revision
+  through integer: Up to this one
+
+OutboxReply: What a client needs to continue with an outbox
+  outcomes? OutboxOutcome[]: The unconfirmed ones, if the coordinator knows the outbox
+  confirmed? integer: The highest number that the outbox has confirmed
+  forgotten? integer: Up to this number, a write without an outcome may have applied
+  complete_for_ms? integer: The same holds for writes that are older than this
+  history EpochRange[]: The swarm's epochs, ending with the current one
+  resend ResendRange[]: From `waggle agent resend`
 
 PolledEvent: An event of a member's stream
   id integer: Event id
