@@ -44,6 +44,8 @@ type Traits = {
   durations: string[];
   fields: string[];
   receives: boolean;
+  /** An outbox can number its calls, unless they are ephemeral. */
+  queued: boolean;
   holds: Holding[];
 };
 """
@@ -51,6 +53,12 @@ type Traits = {
 OPERATIONS_CLASS = """\
 /** Cancels a call. A write that has been sent may still take effect. */
 export type CallOptions = { signal?: AbortSignal };
+
+/** Resolves when the write is settled. With `storage`, it waits for that however long it takes. */
+export type Write<Reply> = Promise<Reply> & {
+  /** Resolves when the write is in the agent's `storage`, or else when it is settled. */
+  readonly stored: Promise<void>;
+};
 
 type Options<Name extends OperationName, Positional extends string = never> =
   Omit<Arguments[Name], Positional> & CallOptions;
@@ -62,6 +70,11 @@ export abstract class Operations {
     name: Name,
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]>;
+
+  protected abstract write<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Write<Replies[Name]>;
 """
 
 
@@ -155,6 +168,7 @@ class Operation:
     reply: Schema
     fields: list[str]  # a successful reply has one of them
     holds: list[Schema]  # what it leaves with its agent
+    queued: bool
 
     def positional(self) -> list[tuple[str, bool]]:
         """The arguments before the options, and whether each is required."""
@@ -179,11 +193,12 @@ class Operation:
         parameters.append(f'options?: Options<"{self.name}"{taken and ", " + taken}>')
         fields = ["...options"] + [name if name == camel_case(name) else
                                    f"{name}: {camel_case(name)}" for name, _ in positional]
+        result, method = ("Write", "write") if self.queued else ("Promise", "call")
         return (f"\n{comment(self.summary + '.', '  ')}"
                 f"  {RENAMED.get(self.name, camel_case(self.name))}(\n"
                 + "".join(f"    {one},\n" for one in parameters)
-                + f'  ): Promise<Replies["{self.name}"]> {{\n'
-                f'    return this.call("{self.name}", {{ {", ".join(fields)} }});\n  }}\n')
+                + f'  ): {result}<Replies["{self.name}"]> {{\n'
+                f'    return this.{method}("{self.name}", {{ {", ".join(fields)} }});\n  }}\n')
 
     def traits(self) -> str:
         properties = self.arguments["properties"]
@@ -194,7 +209,8 @@ class Operation:
         receives = any(row["rejoin"] == "received" for row in self.holds)
         return (f"  {self.name}: {{ reads: {json.dumps(self.reads)}, "
                 f"durations: {json.dumps(durations)}, fields: {json.dumps(self.fields)}, "
-                f"receives: {json.dumps(receives)}, holds: {json.dumps(holds)} }},\n")
+                f"receives: {json.dumps(receives)}, queued: {json.dumps(self.queued)}, "
+                f"holds: {json.dumps(holds)} }},\n")
 
 
 def telling_fields(reply: Schema, schemas: Schema) -> list[str]:
@@ -218,13 +234,13 @@ def operations_in(document: Schema) -> Iterator[Operation]:
             yield Operation(name, post["summary"], "get" in methods,
                             body_schema(post["requestBody"]), reply,
                             telling_fields(reply, document["components"]["schemas"]),
-                            post["x-waggle-holds"])
+                            post["x-waggle-holds"], "x-waggle-outbox" in post)
 
 
 def types_file(operations: list[Operation], schemas: Schema) -> str:
     arguments, replies = TypeWriter(arguments=True), TypeWriter(arguments=False)
     arguments.type_of({"$ref": "Offer"})
-    for name in ("CallsAccepted", "Membership", "MemberStreamEvent"):
+    for name in ("CallsAccepted", "Membership", "MemberStreamEvent", "OutboxReply"):
         replies.type_of({"$ref": name})
     return "".join([
         NOTICE,

@@ -31,7 +31,7 @@ await scenario("an agent's write is retried, and never applies twice", async (sw
   swarm.loseAnswerTo("incr");
   await ada.incr("visits");
   swarm.loseAnswerTo("incr", () => swarm.restart());
-  await assert.rejects(ada.incr("visits"), waggle.Timeout);
+  assert.equal((await ada.incr("visits")).code, "committed");
   assert.equal(await ada.get("visits"), 2);
 
   await swarm.kill();

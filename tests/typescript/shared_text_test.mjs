@@ -66,8 +66,7 @@ for (const seed of [1, 2, 3])
     const fresh = () => String.fromCodePoint((random(2) ? 0x4e00 : 0x20000) + typed++);
     for (const number of screens.keys()) {
       const onChange = ({ value }) => (screens[number] = value);
-      const onError = (error) => /may be misplaced/.test(error) || swarm.errors.push(error);
-      texts.push((await open(swarm, `typist${number}`, { onChange }, { onError }))[0]);
+      texts.push((await open(swarm, `typist${number}`, { onChange }))[0]);
     }
     swarm.latency = 3;
     for (let turn = 0; turn < 300; turn++) {
@@ -184,11 +183,7 @@ await scenario("denied edits are reported and undone, and later ones work", asyn
   text.insert(0, "oh, ");
   text.erase(4, 2);
   await assert.rejects(text.saved(), waggle.Denied);
-  assert.deepEqual(shown, ["llo", "hello"]);
-  assert.deepEqual(
-    swarm.errors.splice(0).map(({ name }) => name),
-    ["Denied", "Denied"],
-  );
+  assert.deepEqual([shown, swarm.errors.pop().name], [["hello"], "Denied"]);
   await bob.claimRelease("notes");
   text.insert(5, "!");
   await text.saved();
@@ -249,7 +244,7 @@ await scenario("edits queued across a restart keep their place in repeated text"
   assert.equal(await swarm.client().get("notes"), ">none\nnone\nno!\n");
 });
 
-await scenario("an edit whose place must be guessed after a restart is reported", async (swarm) => {
+await scenario("an edit keeps its place although its typist missed a change", async (swarm) => {
   await swarm.client().append("notes", { text: "none\nnone\n" });
   const [text] = await open(swarm, "ada");
   const held = swarm.delay("insert");
@@ -263,7 +258,7 @@ await scenario("an edit whose place must be guessed after a restart is reported"
   await until(async () => (await swarm.client({ url: swarm.directUrl }).get("notes"))[0] === ">");
   await restart(swarm);
   await text.saved();
-  assert.match(String(swarm.errors.pop()), /^Conflict: .* may be misplaced/);
+  assert.equal(await swarm.client().get("notes"), ">none\nnone\nno!ne\n");
 });
 
 await scenario("a refused replacement keeps the old text", async (swarm) => {
@@ -287,7 +282,7 @@ await scenario("a full swarm is reported, and takes the edits once it has room",
   await swarm.client().put("padding", "x".repeat(100_000));
   for (const letter of "abc") text.insert(text.value.length, letter);
   for await (const link of links) if (link.writes_delayed) break;
-  await until(() => swarm.count("get") > 0); // the edit has timed out
+  await sleep(1_500); // longer than the timeout
   await swarm.client().delete("padding");
   await text.saved();
   assert.equal(await swarm.client().get("notes"), "abc");

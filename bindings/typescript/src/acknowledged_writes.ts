@@ -26,10 +26,13 @@ export class AcknowledgedWrites {
   }
 
   /** Takes the reply to any call. */
-  note({ code, level, changed, revision, incarnation, seq }: Partial<WriteReply>): void {
+  note(
+    { code, level, changed, revision, incarnation, seq }: Partial<WriteReply>,
+    epoch = this.epoch,
+  ): void {
     // An import or revert has no level, and says what it has changed whatever its code is.
-    if (!this.epoch || (level && code !== "committed") || !changed || !revision) return;
-    const write = { epoch: this.epoch, revision, ...(seq ? { incarnation, seq } : {}) };
+    if (!epoch || (level && code !== "committed") || !changed || !revision) return;
+    const write = { epoch, revision, ...(seq ? { incarnation, seq } : {}) };
     this.sinceConnecting.add(write);
     if (this.writes.push(write) > WRITES_MAX) this.writes.shift();
   }

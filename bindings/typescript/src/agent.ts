@@ -8,7 +8,7 @@ import { parseCursor } from "./cursors.js";
 import { Closed, isTemporary, listOf, NotFound, Rejected, WaggleError } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
-import type { CallOptions } from "./generated/operations.js";
+import { type CallOptions, OPERATIONS } from "./generated/operations.js";
 import type {
   Arguments,
   GrantReply,
@@ -21,17 +21,30 @@ import { HeldClaims } from "./held_claims.js";
 import { Holdings, type Restoration } from "./holdings.js";
 import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
+import type { CopyStorage } from "./local_copy.js";
 import { MemberCalls } from "./member_calls.js";
-import { Membership, type Session } from "./membership.js";
+import { Membership, ownerOf, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
+import { Offline } from "./offline.js";
+import { Outbox } from "./outbox.js";
 import { runAtPageEnd } from "./page_end.js";
+import { entriesOf, type QueuedWrite } from "./queued_write.js";
 import { writesOf } from "./received_versions.js";
+import { PageNotes } from "./recovery.js";
+import type { RefusedWrite } from "./refused_writes.js";
 import { SharedText, type SharedTextOptions } from "./shared_text.js";
 import { Supervisor } from "./supervisor.js";
 import { TaskBatches, type TaskLease, type TaskSource } from "./task_batches.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
-import { type Duration, encodeArguments, type Input, millis, valueOf } from "./values.js";
+import {
+  type Duration,
+  encodeArguments,
+  type Input,
+  millis,
+  type Value,
+  valueOf,
+} from "./values.js";
 import { type ProposalHandler, Voter } from "./voter.js";
 import { WatchGaps } from "./watch_gaps.js";
 import { type Outcomes, runPool } from "./worker_pool.js";
@@ -45,6 +58,13 @@ export interface AgentOptions extends ClientOptions {
   observer?: boolean;
   /** The membership ends if the program is frozen or cut off for this long; 30 s by default. */
   ttl?: Duration;
+  /**
+   * Keeps pending writes, local copies and shared texts, so that the agent works offline. It names an
+   * IndexedDB database in a browser, and a directory elsewhere.
+   */
+  storage?: string;
+  /** Use the storage although the coordinator has an unrelated store, and send its writes there. */
+  acceptNewStore?: boolean;
   /** Answers sync rounds. */
   onStateRequest?: (request: StateRequest, agent: Agent) => Offers | Promise<Offers>;
   /** Votes on each open proposal whose electorate includes this agent. Slow calls overlap. */
@@ -79,7 +99,7 @@ const OWN_REPORTS: Partial<Record<OperationName, Outcome>> = {
   claim_handover: "given back",
 };
 
-const LOSSES = new Set(["entity_lost", "ephemeral_lost", "writes_lost"]);
+const LOSSES = new Set(["entity_lost", "ephemeral_lost", "writes_lost", "refused"]);
 
 const TEXT_EDITS = new Set<unknown>(["insert", "erase", "append"]);
 
@@ -101,6 +121,10 @@ export class Agent extends Client {
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly texts = new Map<string, SharedText>(); // by key
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
+  /** Only with a storage. */
+  private offline: Offline | undefined;
+  /** For the edits of shared texts. */
+  declare private outbox: Outbox;
   private claimLostAt = -Infinity;
   private mayHaveMissedTask = false;
   private hasSettledOffer = false;
@@ -114,8 +138,11 @@ export class Agent extends Client {
     const encoded = encodeArguments(settings, ["ttl"]);
     this.membership = new Membership(this.connection, {
       settings: (isFirst) =>
-        isFirst ? encoded : { ...encoded, lost_claims: this.claims.tokens() },
+        isFirst
+          ? { ...encoded, ...this.storedName() }
+          : { ...encoded, lost_claims: this.claims.tokens() },
       tasks: () => this.holdings.tasks(),
+      onJoin: (session) => this.offline?.onJoin(session, options.acceptNewStore),
       onEvent: (event, session) => {
         if (event.event === "resume") this.holdings.save((event as MemberResumeEvent).entries);
         else if (event.event === "rejoined") void this.restoreSession(session);
@@ -126,7 +153,7 @@ export class Agent extends Client {
     this.calls = new MemberCalls(this.connection, this.membership, this.claims, this.holdings);
   }
 
-  /** Joins a swarm. Throws Unavailable if no server answers within the timeout. */
+  /** Joins a swarm. Without `storage`, it throws Unavailable if no server answers in time. */
   static async connect(options: AgentOptions): Promise<Agent> {
     const agent = new Agent(options);
     await agent.start();
@@ -137,7 +164,7 @@ export class Agent extends Client {
         agent.reportLeft("offer", reportLoss);
         agent.reportLeft("claim", report);
         for (const { key, pending } of agent.texts.values())
-          if (pending)
+          if (pending && !agent.offline)
             reportLoss(new WaggleError(`the program exited with unsaved edits of '${key}'`));
       }),
     );
@@ -146,11 +173,16 @@ export class Agent extends Client {
 
   /** The agent's name. A further membership with the same name is `NAME~2`, and so on. */
   get id(): string {
-    return this.membership.latest!.agent;
+    return this.membership.latest?.agent ?? this.options.id ?? this.offline?.known.owner ?? "";
   }
 
   get swarm(): string {
-    return this.membership.latest!.swarm;
+    return this.membership.latest?.swarm ?? this.options.swarm ?? this.offline?.known.swarm ?? "";
+  }
+
+  /** How many writes are not settled. With `storage`, the event "pending" follows this number. */
+  get pending(): number {
+    return this.offline?.pending ?? this.membership.unanswered.length;
   }
 
   /** False from the event "offline" until "online", and after close(). */
@@ -177,10 +209,39 @@ export class Agent extends Client {
     // A new membership does not know the token of an earlier task.
     const lease =
       (outcome || name === "claim_renew") && this.openTasks.get(pattern ?? `~task/${task_id}`);
-    if (!lease) return super.call(name, args);
-    const reply = super.call(name, { ...args, token: token ?? lease.grant.token } as typeof args);
+    if (!lease) return this.dispatch(name, args);
+    const reply = this.dispatch(name, {
+      ...args,
+      token: token ?? lease.grant.token,
+    } as typeof args);
     if (outcome) lease.noteReport(reply, outcome);
     return reply;
+  }
+
+  /** Waits until the writes so far are in the storage. Throws if one has failed unnoticed. */
+  async waitStored(): Promise<void> {
+    if (!this.offline) throw new Rejected("waitStored() needs the option `storage`");
+    await this.offline.waitStored();
+  }
+
+  override refusedList(options?: CallOptions): Promise<{ writes: RefusedWrite[] }> {
+    return super.refusedList(options) as Promise<{ writes: RefusedWrite[] }>;
+  }
+
+  /** Offline, an agent with `storage` reads the key from an open local copy. */
+  override async get<T = Value>(key: string, options?: CallOptions): Promise<T | undefined> {
+    const copy = this.online ? undefined : this.offline?.copyOf(key);
+    return copy ? (copy.get(key) as T) : super.get(key, options);
+  }
+
+  override async getAll<T = Value>(
+    pattern = "*",
+    options?: CallOptions,
+  ): Promise<Record<string, T>> {
+    const copy = [...(this.online ? [] : (this.offline?.copies ?? []))].find(
+      (one) => one.pattern === pattern,
+    );
+    return copy ? (copy.getAll() as Record<string, T>) : super.getAll(pattern, options);
   }
 
   /**
@@ -300,17 +361,33 @@ export class Agent extends Client {
   async sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
     for (let earlier; (earlier = this.texts.get(key));)
       if (!(await earlier.closes())) throw new Rejected(`the shared text '${key}' is already open`);
-    const { connection, membership, calls, openWrites, texts, fence } = this;
-    const owner = {
-      connection,
-      membership,
-      calls,
-      openWrites,
-      texts,
-      fence,
-      warn: this.warn.bind(this),
-    };
-    const text = new SharedText(key, owner, options);
+    const { connection, offline, outbox, fence } = this;
+    connection.closed.throwIfAborted();
+    const text: SharedText = new SharedText(
+      key,
+      {
+        connection,
+        outbox,
+        journal: offline?.outboxes.journal("text", key),
+        add: (op, args, base) =>
+          this.addEdit(op, fence?.attempt ? { ...args, attempt: fence.attempt } : args, base),
+        afterWrites: () => this.currentCursor(key),
+        isOnline: () => this.online,
+        warn: (error) =>
+          offline && error instanceof WaggleError && error.reason !== "storage"
+            ? undefined
+            : this.warn(error),
+        onClose: (at) => {
+          if (this.texts.get(key) === text) this.texts.delete(key);
+          if (at.revision === 0) return;
+          // Later positions of this agent must count the text's edits, which the server knows as another writer's.
+          const { epoch, revision: version } = at;
+          this.calls.received.noteChange({ key, epoch, version, type: "shared-text" }, true);
+          offline?.noteRecord({ key, version, type: "shared-text" }, at);
+        },
+      },
+      options,
+    );
     this.texts.set(key, text);
     try {
       await text.open();
@@ -364,7 +441,8 @@ export class Agent extends Client {
    * pending writes, so the claims are then released behind them, and OpenWrites sends them all.
    */
   private leavePage(): void {
-    for (const text of this.texts.values()) text.sendQueued(true);
+    this.offline?.outboxes.leavePage();
+    this.pageNotes()?.leave(this.membership.unanswered.filter(({ stored }) => !stored));
     const tasks = [...this.openTasks.values()];
     if (this.openWrites.isEmpty) {
       void this.returnTasks(tasks, {}); // may arrive after the membership ends
@@ -387,10 +465,13 @@ export class Agent extends Client {
     if (!isSilent && (this.mayHaveMissedTask || (hasOffered && !trouble)))
       this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
-    for (const text of this.texts.values()) this.longWrites.add(text.saved());
+    const { offline } = this;
+    if (!offline) for (const text of this.texts.values()) this.longWrites.add(text.saved());
+    else if (this.online) this.longWrites.add(offline.settled());
     await super.close();
+    await this.closeOutboxes();
     this.reportLeft("offer", (error) => this.warn(error, this.connection.reportLoss));
-    await this.returnTasks(tasks, this.membership.latest!.headers);
+    await this.returnTasks(tasks, this.membership.latest?.headers ?? {});
     if (!(await this.membership.leave())) this.reportLeft("claim", (error) => this.warn(error));
   }
 
@@ -403,11 +484,113 @@ export class Agent extends Client {
   }
 
   private async start(): Promise<void> {
-    const { closed, report } = this.connection;
-    await this.membership.start();
+    const { connection, membership, uploads, openWrites, options } = this;
+    const { closed, report } = connection;
+    if (options.storage === undefined) {
+      this.outbox = new Outbox({ connection, membership, uploads });
+      await membership.start();
+    } else {
+      const owner = {
+        connection,
+        membership,
+        uploads,
+        openWrites,
+        isOnline: () => this.online,
+        emit: (event: AgentEvent) => this.emit(event),
+      };
+      await this.startOffline(await Offline.open(owner, options.storage, options));
+    }
+    this.pageNotes()?.check(connection).catch(ignore);
     const { onProposal } = this.options;
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
     onAbort(closed, runAtPageEnd(this.leavePage.bind(this)));
+  }
+
+  private async startOffline(offline: Offline): Promise<void> {
+    this.offline = offline;
+    this.outbox = offline.outboxes.own;
+    this.calls.onRead = offline.noteRead.bind(offline);
+    const { closed } = this.connection;
+    onAbort(closed, () => void this.closeOutboxes());
+    const unreachable = new Promise<void>((resolve) =>
+      this.hub.listen(({ event }) => void (event === "offline" && resolve()), closed),
+    );
+    try {
+      if (!(await this.membership.startOffline(unreachable)))
+        this.setOutage("server", this.outages.server ?? "no server has answered yet");
+    } catch (error) {
+      await this.closeOutboxes();
+      throw error;
+    }
+    void offline.tend();
+  }
+
+  private async closeOutboxes(): Promise<void> {
+    if (this.offline) await this.offline.outboxes.close();
+    else this.outbox.close();
+  }
+
+  /** The writes of a storage belong to one name, even if a server has made that up. */
+  private storedName(): { id?: string } {
+    const id = this.offline?.known.owner;
+    return id && !this.options.id && !this.options.token ? { id } : {};
+  }
+
+  private pageNotes(): PageNotes | undefined {
+    const { url, token } = this.options;
+    return (
+      this.membership.latest &&
+      new PageNotes(`${url} ${this.swarm} ${token ? ownerOf(this.id) : ""}`)
+    );
+  }
+
+  /** With a storage, a durable write goes into the outbox, and the refused writes are kept there. */
+  private dispatch<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Promise<Replies[Name]> {
+    const { offline } = this;
+    if (!offline) return super.call(name, args);
+    const { signal, ...others } = (args ?? {}) as JsonObject & CallOptions;
+    const refused = offline.refused.run(name, others as JsonObject, this.connection.closed);
+    if (refused) return refused as Promise<Replies[Name]>;
+    if (!Offline.queues(name, others as JsonObject)) return super.call(name, args);
+    try {
+      signal?.throwIfAborted();
+      this.prepare(name, others);
+      const encoded = encodeArguments(others, OPERATIONS[name].durations);
+      const write: Promise<unknown> = offline.write(name, this.withToken(name, encoded), signal);
+      return write as Promise<Replies[Name]>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** A later membership would not know the claim that a queued write was made under. */
+  private withToken(name: OperationName, args: JsonObject): JsonObject {
+    const tokens = entriesOf(name, args).map(({ key }) => this.claims.tokenFor(String(key)));
+    const token = args.token ?? tokens.find(Boolean);
+    return token ? { ...args, token } : args;
+  }
+
+  private addEdit(op: "insert" | "erase", args: JsonObject, base: JsonObject): QueuedWrite {
+    if (this.offline) return this.offline.add(op, this.withToken(op, args), [base]);
+    const write = this.outbox.add({ op, args, bases: [base], madeAt: Date.now() });
+    write.madeIn = this.membership.latest;
+    void this.openWrites.track(String(args.key), write.ended());
+    return write;
+  }
+
+  protected override storageOfCopy(pattern: string): CopyStorage | undefined {
+    if (!this.offline) return undefined;
+    const { outboxes, view, seen, copies } = this.offline;
+    return {
+      journal: outboxes.journal("copy", pattern),
+      view,
+      seen,
+      copies,
+      isOnline: () => this.online,
+    };
   }
 
   private lease<Grant extends GrantReply>(
@@ -557,6 +740,8 @@ export class Agent extends Client {
             ({ key, version, deleted, type }) => ({ key, version, deleted, type }) as JsonObject,
           );
         const { epoch } = parseCursor(event.to);
+        for (const change of event.changes)
+          this.offline?.noteRecord(change as JsonObject, parseCursor(event.to));
         for (const change of seen)
           this.calls.received.noteChange({ ...change, epoch }, session.ended.signal.aborted);
         this.calls.send({ seen }, session.ended.signal).catch(ignore);

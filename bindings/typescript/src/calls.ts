@@ -35,6 +35,8 @@ export interface Calls {
   /** Only an agent has these. */
   readonly received?: ReceivedVersions;
   readonly claims?: HeldClaims;
+  /** The last request has failed. */
+  readonly unreachable: boolean;
   run(name: OperationName, args: JsonObject, options?: RunOptions): Promise<JsonObject>;
   /** Resolves when the calls so far have ended, except for waits and rounds. */
   settled(): Promise<unknown>;

@@ -50,6 +50,8 @@ interface FollowOptions {
   isCurrent?: boolean;
   /** Called when a request has failed. */
   onBreak?: () => void;
+  /** Further parameters of the stream. */
+  query?: Record<string, string>;
 }
 
 export const FROM_START = "0";
@@ -59,11 +61,11 @@ export async function* followBatches<T>(
   pattern: string,
   since: string,
   signal: AbortSignal,
-  { isCurrent, onBreak }: FollowOptions,
+  { isCurrent, onBreak, query: given }: FollowOptions,
 ): AsyncGenerator<Batch<T>> {
   if (!/^[\w@.]+$/.test(since)) throw new Rejected(`'${since}' is not a cursor`);
   const prefix = prefixOf(pattern);
-  const query = { ...(prefix && { prefix }), ...(isCurrent && { since }) };
+  const query = { ...given, ...(prefix && { prefix }), ...(isCurrent && { since }) };
   const events = streams.follow(
     { method: "GET", path: "events", query },
     isCurrent ? undefined : since,

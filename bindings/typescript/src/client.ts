@@ -6,12 +6,12 @@ import { type ClientOptions, Connection } from "./connection.js";
 import { Closed, Conflict, NotFound, Rejected, Stale, Timeout } from "./errors.js";
 import { Feed } from "./feed.js";
 import { currentFence, type Fence, unfenced } from "./fence.js";
-import { type CallOptions, OPERATIONS, Operations } from "./generated/operations.js";
+import { type CallOptions, OPERATIONS, Operations, type Write } from "./generated/operations.js";
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import type { JsonObject } from "./json.js";
 import { blobOf, bytesOf, loadValue, streamOf } from "./large_values.js";
-import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
+import { type CopyStorage, LocalCopy, type LocalCopyOptions } from "./local_copy.js";
 import { OpenWrites } from "./open_writes.js";
 import { PrivacyGuard } from "./privacy_guard.js";
 import type { Basis } from "./received_versions.js";
@@ -20,6 +20,12 @@ import { encodeArguments, type Input, type Value } from "./values.js";
 
 const READ_ATTEMPTS = 5;
 const CLOSE_GRACE = 5_000;
+// Without a storage, a write is stored when it is settled.
+const AS_SETTLED = {
+  get(this: Promise<unknown>) {
+    return this.then(ignore);
+  },
+};
 
 // For `await using`, also where the compiler's library lacks the symbol.
 declare global {
@@ -65,7 +71,7 @@ export class Client extends Operations {
   protected runningHandlers = 0; // of state requests
   private readonly privacyGuard = new PrivacyGuard();
   protected readonly openWrites: OpenWrites;
-  private readonly uploads: Uploads;
+  protected readonly uploads: Uploads;
   /** Work that makes further calls, which close() waits for. */
   protected readonly longWrites = new Set<Promise<unknown>>();
   private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
@@ -75,8 +81,10 @@ export class Client extends Operations {
     super();
     this.connection = new Connection(options);
     this.calls = new ClientCalls(this.connection);
-    this.openWrites = new OpenWrites(this.connection.reportLoss, (quota) =>
-      this.calls.sendLast(quota),
+    this.openWrites = new OpenWrites(
+      this.connection.reportLoss,
+      (quota) => this.calls.sendLast(quota),
+      () => this.calls.unreachable,
     );
     this.uploads = new Uploads(this.connection);
   }
@@ -87,15 +95,28 @@ export class Client extends Operations {
   ): Promise<Replies[Name]> {
     const { signal, ...others } = args ?? {};
     if (!Object.hasOwn(OPERATIONS, name)) throw new Rejected(`unknown operation '${name}'`);
-    if ("0" in others)
-      throw new Rejected(`${name} expected an object of options, not text or a list`);
-    this.connection.closed.throwIfAborted();
-    if (!OPERATIONS[name].reads) Object.assign(others, this.attemptArgument());
+    this.prepare(name, others);
     // What the call sets off, such as a rejoin, is not part of the caller's task.
     const result = unfenced(() => this.startCall(name, others, signal)) as Promise<Replies[Name]>;
     this.calls.claims?.noteCall(name, others as JsonObject, result);
     if (OPERATIONS[name].reads || ACQUIRING.has(name) || name === "sync") return await result;
     return await this.openWrites.track(writeName(name, others), result);
+  }
+
+  protected override write<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Write<Replies[Name]> {
+    const reply = this.call(name, args) as Write<Replies[Name]>;
+    return "stored" in Object(reply) ? reply : Object.defineProperty(reply, "stored", AS_SETTLED);
+  }
+
+  /** Throws if the call cannot be made, and makes a write part of the caller's task. */
+  protected prepare(name: OperationName, args: object): void {
+    if ("0" in args)
+      throw new Rejected(`${name} expected an object of options, not text or a list`);
+    this.connection.closed.throwIfAborted();
+    if (!OPERATIONS[name].reads) Object.assign(args, this.attemptArgument());
   }
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */
@@ -215,8 +236,15 @@ export class Client extends Operations {
     const { received } = this.calls;
     if (options.received && !received)
       throw new Rejected("a client remembers no versions; use an Agent, or if_version");
-    const shown = received?.shownBy(options);
-    const copy = new LocalCopy(this.connection, afterWrites, pattern, options, shown);
+    const shown = received ? [received.shownBy(options)] : [];
+    const copy = new LocalCopy(
+      this.connection,
+      afterWrites,
+      pattern,
+      options,
+      shown,
+      this.storageOfCopy?.(pattern),
+    );
     await copy.open();
     return copy;
   }
@@ -250,6 +278,8 @@ export class Client extends Operations {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+
+  protected storageOfCopy?(pattern: string): CopyStorage | undefined;
 
   /** The handle `task.agent` replaces this. */
   protected get fence(): Fence | undefined {

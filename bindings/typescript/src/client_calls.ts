@@ -50,7 +50,7 @@ export class ClientCalls implements Calls {
   private readonly queue = new ClientQueue();
   /** The names of the running writes that are safe to send again. */
   private readonly repeatable = new Map<Request, string>();
-  private unreachable = false; // the last call gave up
+  unreachable = false; // the last call gave up
 
   constructor(private readonly connection: Connection) {}
 

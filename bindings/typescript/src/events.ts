@@ -15,6 +15,9 @@ export type AgentEvent =
   | { event: "membership_lost"; text: string }
   | { event: "rejoined"; agent: string }
   | { event: "ephemeral_lost"; key: string; text: string }
+  /** With `storage`: the number of pending writes has changed, or refusedList() has new ones. */
+  | { event: "pending"; count: number }
+  | { event: "refused"; count: number; text: string }
   | { event: "offline"; text: string }
   | { event: "online" };
 

@@ -40,11 +40,12 @@ export {
 export type { AgentEvent } from "./events.js";
 export type { Feed } from "./feed.js";
 export { unfenced } from "./fence.js";
-export type { CallOptions } from "./generated/operations.js";
+export type { CallOptions, Write } from "./generated/operations.js";
 export * from "./generated/types.js";
 export type { Json, JsonObject } from "./json.js";
 export type { CopiedRecord, LocalCopy, LocalCopyOptions } from "./local_copy.js";
 export type { Offer, Offers, StateRequest } from "./offers.js";
+export type { RefusedWrite } from "./refused_writes.js";
 export type { SharedText, SharedTextOptions } from "./shared_text.js";
 export type { SpawnOptions } from "./task_calls.js";
 export type { ByteSource } from "./uploads.js";

@@ -108,6 +108,34 @@ export function toJson(data: unknown): string {
   }
 }
 
+/** A faster toJson() for data that has passed it before. */
+export function stringify(data: unknown): string {
+  try {
+    return JSON.stringify(data);
+  } catch {
+    return toJson(data); // it has a bigint
+  }
+}
+
+export function cloneJson<T>(value: T): T {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(cloneJson) as T;
+  if (value instanceof Uint8Array) return value.slice() as T;
+  const copy = { ...value };
+  for (const name in copy) copy[name] = cloneJson(copy[name]);
+  return copy;
+}
+
+export function sameJson(a: unknown, b: unknown): boolean {
+  if (Object(a) !== a || Object(b) !== b) return a === b;
+  const [names, one, other] = [Object.keys(a as object), a as JsonObject, b as JsonObject];
+  const isAlike =
+    Array.isArray(a) === Array.isArray(b) && names.length === Object.keys(other).length;
+  return (
+    isAlike && names.every((name) => Object.hasOwn(other, name) && sameJson(one[name], other[name]))
+  );
+}
+
 /** Returns undefined unless the text is a JSON object. */
 export function parseObject(text: string): JsonObject | undefined {
   try {

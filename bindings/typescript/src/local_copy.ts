@@ -1,13 +1,16 @@
 // A copy of some keys that follows the server.
 
-import { abortable, ignore, Scope } from "./cancellation.js";
+import { abortable, ignore, onAbort, Scope } from "./cancellation.js";
 import { Change, followBatches, FROM_START } from "./changes.js";
 import type { Connection } from "./connection.js";
 import { parseCursor } from "./cursors.js";
 import { isTemporary, Rejected, Unavailable } from "./errors.js";
 import { matchesKey } from "./glob.js";
-import { type JsonObject, parseObject, toJson } from "./json.js";
-import type { ShownVersions } from "./shown_versions.js";
+import type { Journal } from "./journal.js";
+import { cloneJson, type JsonObject, parseObject, toJson } from "./json.js";
+import type { PendingView } from "./pending_view.js";
+import type { Shown, ShownVersions } from "./shown_versions.js";
+import { applySteps, type Step } from "./text_draft.js";
 import { isOffline } from "./transport.js";
 import { type Value, valueOf } from "./values.js";
 
@@ -29,9 +32,31 @@ export interface LocalCopyOptions<T = Value> {
   signal?: AbortSignal;
 }
 
-export type CopiedRecord = JsonObject & { key: string; version: number };
+/** With `pending`, it has a write of this agent that is not settled. */
+export type CopiedRecord = JsonObject & { key: string; version: number; pending?: boolean };
 
-/** Reads need no request. They may lag, but always show a state that the swarm has had. */
+/** A snapshot, or the records that have changed. */
+export interface CopyEntry {
+  cursor: string;
+  swarm: string;
+  records: JsonObject[];
+}
+
+export type OpenCopy = Pick<LocalCopy<unknown>, "pattern" | "get" | "getAll" | "confirmed">;
+
+/** What an agent with a storage gives its copies. */
+export interface CopyStorage {
+  readonly journal: Journal<CopyEntry>;
+  readonly view: PendingView;
+  readonly seen: ShownVersions;
+  readonly copies: Set<OpenCopy>;
+  isOnline(): boolean;
+}
+
+/**
+ * Reads need no request. They may lag, but always show a state that the swarm has had. With
+ * `storage`, they show the agent's later writes on top of it.
+ */
 export class LocalCopy<T = Value> {
   private readonly records = new Map<string, JsonObject>();
   private position = FROM_START;
@@ -43,6 +68,10 @@ export class LocalCopy<T = Value> {
   private lastReconnect: Promise<void> = Promise.resolve();
   private nextReconnect: Promise<void> | undefined;
   private waiter: { limit: Scope; resolve: () => void } | undefined;
+  /** The keys whose view may differ from their records. */
+  private readonly overlaid = new Set<string>();
+  /** Those of them that onChange is yet to be told of. */
+  private readonly rewritten = new Set<string>();
 
   /** Use Client.localCopy(). */
   constructor(
@@ -51,8 +80,12 @@ export class LocalCopy<T = Value> {
     private readonly afterWrites: () => Promise<unknown>,
     readonly pattern: string,
     private readonly options: LocalCopyOptions<T>,
-    private readonly shown?: ShownVersions,
+    private readonly shown: ShownVersions[],
+    private readonly storage?: CopyStorage,
   ) {
+    if (storage && options.saved)
+      throw new Rejected("an agent with `storage` keeps its copies itself; omit `saved`");
+    if (storage) shown.push(storage.seen);
     if (options.saved) this.restore(options.saved);
     this.lifetime = new Scope(connection.closed, options.signal);
   }
@@ -68,40 +101,61 @@ export class LocalCopy<T = Value> {
   }
 
   get size(): number {
-    return this.records.size;
+    return this.overlaid.size > 0 ? this.keys().length : this.records.size;
   }
 
   /** Throws Rejected for a large value, of which the copy has only the record. */
   get(key: string): T | undefined {
-    return valueOf(this.getRecord(key) ?? {}) as T | undefined;
+    return this.valueIn(this.getRecord(key));
   }
 
   /** The key's record, with its version, type and writer. */
   getRecord(key: string): CopiedRecord | undefined {
     const record = this.records.get(key);
-    if (record || matchesKey(this.pattern, key)) this.shown?.add(key, record, this.at);
-    return record as CopiedRecord | undefined;
+    if (record || matchesKey(this.pattern, key))
+      for (const one of this.shown) one.add(key, record, this.at);
+    return this.viewOf(key) as CopiedRecord | undefined;
   }
 
   getAll(): Record<string, T> {
     const keys = this.keys();
-    const values = keys.map((key) => [key, valueOf(this.records.get(key)!) as T]); // may throw
-    this.shown?.addListing(this.pattern, this.at);
-    for (const key of keys) this.getRecord(key);
+    const values = keys.map((key) => [key, this.valueIn(this.viewOf(key))]); // may throw
+    this.noteListing();
+    for (const key of [...keys, ...this.overlaid]) this.getRecord(key);
     return Object.fromEntries(values);
   }
 
   keys(): string[] {
-    return [...this.records.keys()].sort();
+    const keys = [...this.records.keys()];
+    if (this.overlaid.size === 0) return keys.sort();
+    const own = [...this.overlaid];
+    return [
+      ...keys.filter((key) => !this.overlaid.has(key)),
+      ...own.filter((key) => this.viewOf(key)),
+    ].sort();
+  }
+
+  /** For the agent: what the copy has of a key, without its writes and without showing it. */
+  confirmed(key: string): Shown {
+    return { at: this.at, record: this.records.get(key) };
   }
 
   /** Use Client.localCopy(). */
   async open(): Promise<void> {
-    const { saved, offline = isOffline() } = this.options;
+    const { storage } = this;
+    const { saved, offline = storage ? !storage.isOnline() : isOffline() } = this.options;
+    const mayLag = saved || storage;
     try {
-      if (!saved || !offline) await this.catchUp();
+      if (storage) await this.load(storage);
+      // The view has the agent's earlier writes, which may take long to send.
+      if (!mayLag || !offline) await (storage ? this.reconnect() : this.catchUp());
     } catch (error) {
-      if (!saved || !isTemporary(error) || this.lifetime.signal.aborted) {
+      if (
+        !mayLag ||
+        !isTemporary(error) ||
+        error.reason === "storage" ||
+        this.lifetime.signal.aborted
+      ) {
         this.close();
         throw error;
       }
@@ -130,6 +184,74 @@ export class LocalCopy<T = Value> {
   /** Stops following. The contents stay readable. */
   close(): void {
     this.lifetime.abort(new Unavailable("the local copy is closed"));
+  }
+
+  private valueIn(record: JsonObject | undefined): T | undefined {
+    const value = valueOf(record ?? {}) as T | undefined;
+    // A change of the object must reach neither the storage nor a queued write.
+    return this.storage ? cloneJson(value) : value;
+  }
+
+  private viewOf(key: string): JsonObject | undefined {
+    const record = this.records.get(key);
+    if (!this.overlaid.has(key)) return record;
+    const view = this.storage!.view.of(key, record, this.at.revision);
+    if (view && view === record) this.overlaid.delete(key);
+    return view;
+  }
+
+  private noteListing(): void {
+    for (const one of this.shown) one.addListing(this.pattern, this.at);
+  }
+
+  private async load({ journal, view, copies }: CopyStorage): Promise<void> {
+    onAbort(this.lifetime, () => journal.close());
+    const snapshot = () => ({
+      cursor: this.position,
+      swarm: this.swarm,
+      records: [...this.records.values()],
+    });
+    for (const { cursor, swarm, records } of await journal.load(snapshot)) {
+      [this.position, this.at, this.swarm] = [cursor, parseCursor(cursor), swarm];
+      for (const record of records)
+        if (record.deleted) this.records.delete(String(record.key));
+        else this.records.set(String(record.key), record);
+    }
+    for (const key of view.keys()) if (matchesKey(this.pattern, key)) this.overlaid.add(key);
+    copies.add(this);
+    onAbort(this.lifetime, () => copies.delete(this));
+    onAbort(this.lifetime, view.listen(this.onOwnWrite.bind(this)));
+    this.notify(this.options.onChange ? this.keys().map((key) => this.changeOf(key)) : []);
+  }
+
+  private onOwnWrite(key: string): void {
+    if (!matchesKey(this.pattern, key)) return;
+    this.overlaid.add(key);
+    if (!this.options.onChange || this.rewritten.has(key) || this.rewritten.add(key).size > 1)
+      return;
+    queueMicrotask(() => {
+      const keys = [...this.rewritten];
+      this.rewritten.clear();
+      this.notify(keys.map((one) => this.changeOf(one)));
+    });
+  }
+
+  private changeOf(key: string): Change<T> {
+    return new Change(
+      this.viewOf(key) ?? { key, version: this.at.revision, deleted: true },
+      this.position,
+    );
+  }
+
+  /** Puts the value into a change that has the edits of a text. False if they do not fit. */
+  private completeText({ key, record }: Change<T>, isReset: boolean): boolean {
+    if (!record.edits) return true;
+    const value = applySteps(
+      isReset ? "" : String(this.records.get(key)?.value ?? ""),
+      record.edits as Step[],
+    );
+    delete record.edits;
+    return (record.value = value!) !== undefined;
   }
 
   private restore(saved: string): void {
@@ -174,6 +296,7 @@ export class LocalCopy<T = Value> {
     try {
       for await (const batch of followBatches<T>(streams, this.pattern, since, signal, {
         onBreak,
+        query: { edits: "true" },
       })) {
         if (signal.aborted) return;
         swarm = batch.swarm ?? swarm;
@@ -186,8 +309,15 @@ export class LocalCopy<T = Value> {
         }
         if (batch.changes.length > 0) this.extendWait();
         if (!batch.consistent) continue;
+        // Until a write has its result, it is not known whether these changes include it.
+        const view = this.storage?.view;
+        const unsettled = view?.settled(pending.has("") ? this.overlaid : pending.keys());
+        if (unsettled) await abortable(unsettled, signal);
+        const changes = [...pending.values()];
+        if (!changes.every((change) => this.completeText(change, pending.has(""))))
+          return void this.follow(signal, FROM_START);
         this.swarm = swarm;
-        this.apply([...pending.values()], batch.cursor);
+        this.apply(changes, batch.cursor);
         pending.clear();
         this.waiter?.resolve();
       }
@@ -206,9 +336,27 @@ export class LocalCopy<T = Value> {
       else this.records.set(change.key, change.record);
     }
     [this.position, this.at] = [cursor, parseCursor(cursor)];
+    if (changes.length > 0 || (this.storage && !this.hasCaughtUp)) {
+      const entry = () => ({
+        cursor,
+        swarm: this.swarm,
+        records: changes.map(({ record }) => record),
+      });
+      this.storage?.journal.append(changes[0]?.reset ? undefined : entry());
+    }
     this.setCaughtUp(true);
+    const own = changes[0]?.reset
+      ? [...this.overlaid].filter((key) => !this.records.has(key) && this.viewOf(key))
+      : [];
+    const shown = changes.map((change) =>
+      this.overlaid.has(change.key) ? this.changeOf(change.key) : change,
+    );
+    this.notify(shown.concat(own.map((key) => this.changeOf(key))));
+  }
+
+  private notify(changes: Change<T>[]): void {
     for (const { key, reset } of this.options.onChange ? changes : [])
-      if (reset) this.shown?.addListing(this.pattern, this.at);
+      if (reset) this.noteListing();
       else this.getRecord(key);
     const notify = async () => this.options.onChange?.(changes, this);
     if (changes.length > 0) notify().catch(this.connection.report);

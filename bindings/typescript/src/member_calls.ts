@@ -1,5 +1,6 @@
 // The calls of an agent. The server orders them and adds fencing tokens; this limits their time.
 
+import type { Call } from "./call_lines.js";
 import {
   ACQUIRING,
   allowance,
@@ -30,9 +31,9 @@ import type { Holdings } from "./holdings.js";
 import { type JsonObject, sizeOf } from "./json.js";
 import { FIRST_WINDOW } from "./link.js";
 import type { Membership } from "./membership.js";
-import type { Call } from "./outbox.js";
 import type { Quota } from "./page_end.js";
 import { ReceivedVersions } from "./received_versions.js";
+import { newOutboxId } from "./recovery.js";
 import { failureTimer, unknownOutcome } from "./retry.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -87,6 +88,11 @@ export class MemberCalls implements Calls {
   private bytes = 0;
   private lastNumber = 0;
   private readonly callerPrefix = `~caller-${uniqueId()}`;
+  /** The durable writes are numbered like those of an Outbox, so that they can be repeated. */
+  private readonly outboxId = newOutboxId();
+  private readonly openNumbers = new Set<number>(); // in rising order
+  /** Is told the replies to reads that the application gets. */
+  onRead: ((name: OperationName, args: JsonObject, reply: JsonObject) => void) | undefined;
 
   constructor(
     private readonly connection: Connection,
@@ -94,6 +100,10 @@ export class MemberCalls implements Calls {
     readonly claims: HeldClaims,
     private readonly holdings: Holdings,
   ) {}
+
+  get unreachable(): boolean {
+    return this.membership.trouble !== undefined;
+  }
 
   async run(name: OperationName, args: JsonObject, options: RunOptions = {}): Promise<JsonObject> {
     checkRoom(this.count, this.bytes);
@@ -105,6 +115,7 @@ export class MemberCalls implements Calls {
     const waits = WAITING.has(name) && allowed > 0;
     const changes = OPERATIONS[name].reads || name === "sync" ? [] : keysOf(args);
     const pending: Pending = { name, number: ++this.lastNumber, limit, allowed, changes, waits };
+    if (OPERATIONS[name].queued && !args.ephemeral) this.openNumbers.add(pending.number);
     const result = waits ? this.wait(pending, args) : this.retry(pending, args, options);
     if (!waits) this.blocking.set(pending, result);
     this.expireAfter(pending, this.connection.timeout + allowed);
@@ -117,6 +128,7 @@ export class MemberCalls implements Calls {
     } finally {
       if (this.first === pending && limit.reason !== TIMED_OUT) this.advancedAt = performance.now();
       this.blocking.delete(pending);
+      this.openNumbers.delete(pending.number);
       this.count--;
       this.bytes -= bytes;
       clearTimeout(pending.timer);
@@ -259,16 +271,33 @@ export class MemberCalls implements Calls {
     const { reads } = OPERATIONS[name];
     // A second round would find the offers spent, and report that nothing has changed.
     const spendsOffers = name === "sync" && !args.dry_run;
+    const [{ number }, id] = [pending, this.outboxId];
+    const numbered = this.openNumbers.has(number)
+      ? {
+          outbox: id,
+          stored: false,
+          number,
+          madeAt: Date.now(),
+          op: name,
+          key: args.key as string | undefined,
+        }
+      : undefined;
+    const outbox = () => {
+      const [first = number] = this.openNumbers;
+      return { outbox: { id, number, confirmed: Math.min(first, number) - 1 } };
+    };
     const call: Call = {
-      line: () => Object.assign({}, args, current?.(), { op: name }),
+      line: () => Object.assign({}, args, current?.(), { op: name }, numbered && outbox()),
+      numbered,
       preface: basis && (() => this.received.preface(basis, held)),
       settle: (outcome, seen) => {
         this.claims.note(name, args, outcome);
         const reply = outcome instanceof WaggleError ? (outcome.reply as JsonObject) : outcome;
         if (reply === outcome) this.holdings.note(name, args, reply);
         if (outcome instanceof Timeout) this.holdings.noteDoubt(name, args);
-        if (!internal && (reply === outcome || reply.exists === false))
-          this.received.note(name, args, reply, seen, basis);
+        if (internal || (reply !== outcome && reply.exists !== false)) return;
+        this.received.note(name, args, reply, seen, basis);
+        if (reads) this.onRead?.(name, args, reply);
       },
       repeatable: reads || REPEATABLE.has(name) || (name === "sync" && !spendsOffers),
       internal,

@@ -2,17 +2,23 @@
 // runs. When the membership is gone, as after a restart, that loop opens a new one.
 
 import { AcknowledgedWrites } from "./acknowledged_writes.js";
+import { type Call, CallLines } from "./call_lines.js";
 import { abortable, backOff, ignore, pause, Scope } from "./cancellation.js";
 import { type Connection, IN_BROWSER } from "./connection.js";
 import { Denied, isTemporary, Rejected, Timeout, Unavailable, WaggleError } from "./errors.js";
 import type { AgentEvent } from "./events.js";
-import type { CallsAccepted, MemberReplyEvent, Membership as Welcome } from "./generated/types.js";
+import type {
+  CallsAccepted,
+  MemberReplyEvent,
+  Membership as Welcome,
+  OutboxReply,
+} from "./generated/types.js";
 import { sendHedged } from "./hedged.js";
 import { type JsonObject, sizeOf } from "./json.js";
 import { POLL_INTERVAL } from "./long_requests.js";
 import { MemberStream } from "./member_stream.js";
-import { type Call, Outbox } from "./outbox.js";
 import type { Quota } from "./page_end.js";
+import { KnownOutcomes, type Numbered, outboxRequest } from "./recovery.js";
 import { failureTimer } from "./retry.js";
 import { outcomeOf, type Request, type Transport } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -41,6 +47,8 @@ export interface MembershipOwner {
   settings(isFirst: boolean): JsonObject;
   /** The tokens of the tasks that the application has, by pattern. */
   tasks(): JsonObject;
+  /** Throws if the agent must not use this membership. */
+  onJoin(session: Session): void;
   onEvent(event: JsonObject, session: Session): void;
   /** Requests keep failing with `trouble`, or one has succeeded. */
   onReachability(trouble: WaggleError | undefined): void;
@@ -70,7 +78,7 @@ export class Membership {
   heldUntil: Promise<void> | undefined;
   private isUnreachable = false; // as the owner was told
   private unansweredSince = Infinity;
-  private readonly outbox = new Outbox();
+  private readonly lines = new CallLines();
   readonly writes = new AcknowledgedWrites();
   private server: Transport;
   private stream: MemberStream | undefined;
@@ -109,20 +117,51 @@ export class Membership {
     void this.run();
   }
 
-  send(call: Call): void {
-    this.outbox.add(call);
-    this.wake();
+  /**
+   * Like start(), but an outage only ends the wait. Resolves to whether it has joined. `unreachable`
+   * resolves when the owner has been told of one.
+   */
+  async startOffline(unreachable: Promise<void>): Promise<boolean> {
+    const { connection } = this;
+    const [joined, limit] = [this.persist(), new Scope(connection.closed)];
+    try {
+      await Promise.race([joined, unreachable, pause(connection.servers.patience, limit)]);
+    } catch (error) {
+      connection.close(error);
+      throw error;
+    } finally {
+      limit.abort(null);
+    }
+    void this.run(joined);
+    return this.latest !== undefined;
+  }
+
+  /** `mayHaveRun`: an earlier agent may have sent this numbered write. */
+  send(call: Call, mayHaveRun = false): void {
+    this.lines.add(call, mayHaveRun);
+    this.sendReady();
+  }
+
+  /** A call may have become ready. */
+  sendReady(): void {
+    if (this.lines.hasUnsent) this.wake();
+  }
+
+  get unanswered(): Numbered[] {
+    return this.lines.unanswered;
   }
 
   /** Returns whether the call may take effect all the same. */
   withdraw(call: Call): boolean {
-    this.wake();
-    return this.outbox.withdraw(call);
+    const mayApply = this.lines.withdraw(call);
+    this.sendReady();
+    return mayApply;
   }
 
   /** Sends a request outside the sequence, which may outlive the page. False if it has no answer. */
   async sendLast(request: Request): Promise<boolean> {
-    const { server, headers } = this.latest!;
+    if (!this.latest) return true;
+    const { server, headers } = this.latest;
     const time = this.isSilent ? SILENT_LEAVE_TIMEOUT : LEAVE_TIMEOUT;
     const limit = new Scope().abortAfter(Math.min(time, this.connection.timeout));
     const make = () => ({ headers, ...request, keepalive: true });
@@ -142,9 +181,9 @@ export class Membership {
 
   /** Sends the queued calls so that they outlive the page. Returns the writes among them. */
   sendAll(quota: Quota): string[] {
-    const session = this.latest!;
-    if (session.ended.aborted) return [];
-    const { body, names } = this.outbox.sendAll(quota);
+    const session = this.latest;
+    if (!session || session.ended.aborted) return [];
+    const { body, names } = this.lines.sendAll(quota);
     const request = { ...batchOf(session, body), keepalive: true };
     session.server.exchange(request, session.ended).catch(ignore);
     return this.isUnreachable ? [] : names;
@@ -165,9 +204,10 @@ export class Membership {
     return Math.min(this.connection.servers.patience, ttl / 4);
   }
 
-  private async run(): Promise<void> {
+  private async run(joined?: Promise<void>): Promise<void> {
     const { connection } = this;
     try {
+      await joined;
       for (;;) {
         await this.idle();
         await this.heldUntil;
@@ -184,10 +224,10 @@ export class Membership {
 
   private async idle(): Promise<void> {
     const polls = !this.stream!.isOpen;
-    if (this.outbox.hasUnsent || this.streamBroke || (polls && this.expectsEvents)) return;
+    if (this.lines.hasUnsent || this.streamBroke || (polls && this.expectsEvents)) return;
     if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) return;
     const heartbeat = Math.min(this.latest!.ttl_millis / 4, LONGEST_IDLE);
-    const check = this.outbox.hasUnanswered || this.expectsEvents ? this.patience : Infinity;
+    const check = this.lines.hasUnanswered || this.expectsEvents ? this.patience : Infinity;
     const sleep = new Scope(this.connection.closed);
     this.wake = () => sleep.abort(null);
     await pause(Math.min(heartbeat, polls ? POLL_INTERVAL : check), sleep);
@@ -225,6 +265,7 @@ export class Membership {
   private async step(): Promise<void> {
     const session = this.latest;
     if (!session || session.ended.signal.aborted) return this.join();
+    await this.recover(this.lines.doubts(false));
     try {
       await this.exchange(session);
     } catch (error) {
@@ -240,22 +281,36 @@ export class Membership {
     }
   }
 
+  /** Settles the writes whose outcomes the coordinator has kept. */
+  private async recover(calls: Call[]): Promise<void> {
+    for (const some of Map.groupBy(calls, ({ numbered }) => numbered!.outbox).values()) {
+      const request = outboxRequest(some[0]!.numbered!);
+      const known = new KnownOutcomes((await this.request(() => request)) as OutboxReply);
+      for (const call of some) {
+        const outcome = known.of(call.numbered!);
+        const reply = outcome instanceof WaggleError ? undefined : outcome;
+        const epoch = known.epochOf(Number(reply?.revision));
+        if (reply) this.writes.note(reply, epoch);
+        this.lines.resolveDoubt(call, outcome, epoch);
+      }
+    }
+  }
+
   private async exchange(session: Session): Promise<void> {
-    const { outbox } = this;
-    const wait =
-      outbox.hasUnsent || (this.expectsEvents && outbox.hasUnanswered) ? POLL_WAIT : "0s";
+    const { lines } = this;
+    const wait = lines.hasUnsent || (this.expectsEvents && lines.hasUnanswered) ? POLL_WAIT : "0s";
     // If the server may be down, no further call is sent, so that none is left in doubt.
     // A stream that keeps failing delays the calls by only one request.
     const probes = this.streamBroke && !this.hasProbed;
-    if (!this.trouble && !probes) outbox.fill();
-    [this.streamBroke, this.hasProbed] = [false, probes && outbox.hasUnsent];
+    if (!this.trouble && !probes) lines.fill();
+    [this.streamBroke, this.hasProbed] = [false, probes && lines.hasUnsent];
     this.unconfirmedBytes = 0;
-    const poll: JsonObject = this.stream!.isOpen ? {} : { events_after: outbox.received, wait };
+    const poll: JsonObject = this.stream!.isOpen ? {} : { events_after: lines.received, wait };
     const onData = (endsInMessage: boolean) => {
       if (endsInMessage && "events_after" in poll) this.stream!.suspend(answer);
     };
     const startedAt = (this.busySince = performance.now());
-    const answer = this.request(() => ({ ...batchOf(session, outbox.send(poll)), onData }));
+    const answer = this.request(() => ({ ...batchOf(session, lines.send(poll)), onData }));
     let reply: CallsAccepted;
     try {
       reply = (await answer.finally(() => (this.busySince = Infinity))) as CallsAccepted;
@@ -263,16 +318,16 @@ export class Membership {
       // A browser repeats a request whose connection breaks, so this may answer only the repeat.
       const inDoubt = error instanceof Timeout || (IN_BROWSER && !(error instanceof Rejected));
       // Only a proxy rejects a whole batch, for example for its size.
-      if (!inDoubt) outbox.refuse(error instanceof Rejected ? error : undefined);
+      if (!inDoubt) lines.refuse(error instanceof Rejected ? error : undefined);
       if (isTemporary(error) || isGone(error) || error instanceof Denied) throw error;
       throw new Unavailable((error as Error).message);
     }
-    outbox.accept(reply.accepted);
+    lines.accept(reply.accepted);
     session.server = this.server;
     for (const { id, data } of reply.events) this.receive(session, id, data as JsonObject);
     this.noteBacklog(session, reply);
-    const moreMayFollow = reply.events.length > 0 && outbox.hasUnanswered;
-    this.expectsEvents = reply.last_event > outbox.received || moreMayFollow;
+    const moreMayFollow = reply.events.length > 0 && lines.hasUnanswered;
+    this.expectsEvents = reply.last_event > lines.received || moreMayFollow;
     const roundTrips = STALL_ROUND_TRIPS * (performance.now() - startedAt);
     this.stream!.expect(reply.last_event, Math.max(this.patience / 2, roundTrips));
   }
@@ -293,7 +348,7 @@ export class Membership {
   private noteBacklog(session: Session, reply: CallsAccepted): void {
     this.lastEvent = reply.last_event;
     for (const { id, data } of reply.state_requests ?? []) {
-      if (id > this.outbox.received) this.outbox.asked = id;
+      if (id > this.lines.received) this.lines.asked = id;
       this.takeStateRequest(session, data as JsonObject);
     }
   }
@@ -312,6 +367,8 @@ export class Membership {
 
   private async join(): Promise<void> {
     const earlier = this.latest;
+    // The new membership starts from the versions that these outcomes leave.
+    if (earlier && !this.joinRequest) await this.recover(this.lines.doubts(true));
     // The agent keeps its exact name, because counter shares and reserves belong to it.
     const name = earlier && { id: earlier.agent, exact_id: true };
     const writes = this.writes.argument(earlier?.body_bytes ?? 0);
@@ -327,11 +384,17 @@ export class Membership {
     const headers = { "Waggle-Member": welcome.member };
     const ended = new Scope(this.connection.closed);
     const session = (this.latest = { ...welcome, server: this.server, headers, ended });
-    this.outbox.limitBodies(welcome.body_bytes!);
+    try {
+      this.owner.onJoin(session);
+    } catch (error) {
+      await this.leave();
+      throw error;
+    }
+    this.lines.limitBodies(welcome.body_bytes!);
     this.writes.begin(welcome.epoch);
     this.lastEvent = this.lastStateRequest = 0;
     this.stream = new MemberStream(this.connection, session, {
-      position: () => this.outbox.received,
+      position: () => this.lines.received,
       receive: (id, event) => this.receive(session, id, event),
       onBacklog: () => {
         if (!this.expectsEvents) this.wake();
@@ -369,8 +432,8 @@ export class Membership {
 
   /** The stream and a poll may both bring an event. */
   private receive(session: Session, id: number, event: JsonObject): void {
-    if (session.ended.signal.aborted || id <= this.outbox.received) return;
-    this.outbox.received = id;
+    if (session.ended.signal.aborted || id <= this.lines.received) return;
+    this.lines.received = id;
     if (id < this.lastEvent) this.connection.link.noteProgress();
     this.unconfirmedBytes += sizeOf(event);
     if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) this.wake();
@@ -381,13 +444,14 @@ export class Membership {
     }
     const { seq, status, body, seen } = event as MemberReplyEvent;
     this.writes.note(body as JsonObject);
-    this.outbox.reply(seq, outcomeOf(status, body as JsonObject), seen as JsonObject[] | undefined);
+    this.lines.reply(seq, outcomeOf(status, body as JsonObject), seen as JsonObject[] | undefined);
+    this.sendReady();
   }
 
   private end(session: Session, text: string): void {
     if (session.ended.signal.aborted) return;
     session.ended.abort(new Unavailable(text));
-    this.outbox.reset();
+    this.lines.reset();
     this.owner.onEvent({ event: "membership_lost", text }, session);
   }
 }

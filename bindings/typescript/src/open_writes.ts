@@ -3,17 +3,21 @@
 
 import { listOf, WaggleError } from "./errors.js";
 import { runAtExit } from "./interrupts.js";
-import { hasPageEnded, type Quota, runAtPageEnd, watchPage } from "./page_end.js";
+import { askBeforeLeaving, hasPageEnded, type Quota, runAtPageEnd, watchPage } from "./page_end.js";
 import { isOffline } from "./transport.js";
+
+const OVERDUE = 1_000;
 
 export class OpenWrites {
   private readonly names = new Map<Promise<unknown>, string>();
+  private progressAt = 0; // when the first write began, or the last one ended
   private cancellations: (() => void)[] = [];
 
   constructor(
     private readonly report: (error: unknown) => void,
     /** Sends what it can when the page ends, and returns the names of those writes. */
     private readonly sendLast: (quota: Quota) => string[],
+    private readonly isUnreachable: () => boolean,
   ) {
     watchPage();
   }
@@ -24,15 +28,21 @@ export class OpenWrites {
 
   async track<T>(name: string, result: Promise<T>): Promise<T> {
     if (hasPageEnded()) this.warnOfUnsent([name]);
-    if (this.names.set(result, name).size === 1)
+    if (this.names.set(result, name).size === 1) {
+      this.progressAt = performance.now();
+      const isStuck = () =>
+        isOffline() || this.isUnreachable() || performance.now() - this.progressAt > OVERDUE;
       this.cancellations = [
         runAtExit(() => this.warn()),
         runAtPageEnd((quota) => this.flush(quota)),
+        askBeforeLeaving(isStuck),
       ];
+    }
     try {
       return await result;
     } finally {
       this.names.delete(result);
+      this.progressAt = performance.now();
       if (this.isEmpty) for (const cancel of this.cancellations) cancel();
     }
   }

@@ -1,225 +1,368 @@
-// An agent's unanswered calls, and the numbered lines that carry them. It does no I/O.
-// docs/clients/http-members.md describes the protocol.
+// Numbers writes, stores them, and has the membership send them until they are settled. Each names
+// what its author had seen and when, so it means the same whichever membership sends it.
+//
+// A stored outbox is a log of rows with new writes and results. Invariants:
+// 1. A write is sent only once it is stored, so that no number is used twice.
+// 2. A result is confirmed only once it is stored, so that the coordinator has it until then.
+// Settled writes stay in the log for a while, for copies that lag and in case of a restore.
 
-import { Rejected, WaggleError } from "./errors.js";
-import { type JsonObject, toJson } from "./json.js";
-import type { Quota } from "./page_end.js";
-import { unknownOutcome } from "./retry.js";
+import type { Call } from "./call_lines.js";
+import { backOff } from "./cancellation.js";
+import type { Connection } from "./connection.js";
+import type { Position } from "./cursors.js";
+import { Conflict, isTemporary, Overloaded, Timeout, WaggleError } from "./errors.js";
+import { type JsonObject, parseJson, stringify } from "./json.js";
+import type { Membership } from "./membership.js";
+import { QueuedWrite, type StoredWrite } from "./queued_write.js";
+import { newOutboxId } from "./recovery.js";
+import { padded, type Part, type RowChange, type Storage } from "./storage.js";
+import { mayBeLarge, type Uploads } from "./uploads.js";
+import { valueOf } from "./values.js";
 
-const BATCH_LINES_MAX = 512;
-const BATCH_BYTES_MAX = 256 * 2 ** 10;
-const HEADER_BYTES = 100;
-// Replaces the line of a call that was given up. Its number must still reach the server.
-const NO_CALL = '{"received":0}';
+export const STATES = "outbox/";
+const PENDING_MAX = 100_000;
+const PENDING_BYTES_MAX = 256 * 2 ** 20;
+const SETTLED_BYTES_MAX = 16 * 2 ** 20;
+const SETTLED_TIME = 2 * 86_400_000;
+const REFUSED: Position = { epoch: "", revision: 0 };
 
-const encoder = new TextEncoder();
-
-/** A line that must directly precede a call. */
-export interface Preface {
-  line: JsonObject;
-  onSent(): void;
+/** What other tabs need to know of an outbox. Times are by Date.now(). */
+export interface OutboxState {
+  readonly id: string;
+  next: number;
+  pending: number;
+  usedAt: number;
+  /** The latest position in the swarm's history that it has heard of. */
+  latest?: Position;
+  /** The epoch whose history has all of its settled writes. */
+  checkedIn?: string;
+  /** When each of its copies and texts was last stored. */
+  journals: Record<string, number>;
 }
 
-export interface Call {
-  /** Called once for each membership that the call is sent in. */
-  line(): JsonObject;
-  preface?(): Preface | undefined;
-  /** Called at most once, and not after withdraw(). `seen` is that of the reply event. */
-  settle(outcome: JsonObject | WaggleError, seen?: JsonObject[]): void;
-  /** A new membership may repeat it, even if it has taken effect in an earlier one. */
-  readonly repeatable: boolean;
-  /** It passes the calls that have not been sent. */
-  readonly urgent?: boolean;
-  /** See RunOptions. */
-  readonly internal?: boolean;
-  /** Of a write; see writeName(). */
-  readonly name?: string | undefined;
+interface LogRow {
+  writes: StoredWrite[];
+  results: [number: number, epoch: string, revision: number][];
 }
 
-interface Entry {
-  readonly call: Call;
-  /** The last event that had arrived when the call was made. */
-  received: number;
-  seq?: number;
-  /** How many requests may have delivered it. */
-  deliveries: number;
+export interface OutboxOwner {
+  readonly connection: Connection;
+  readonly membership: Membership;
+  readonly uploads: Uploads;
+  readonly storage?: Storage;
+  /** A write was added or settled, or has failed. */
+  onChange?(write: QueuedWrite): void;
+  /** Returns the row that keeps a refused write, if any. */
+  onRefusal?(write: QueuedWrite, error: WaggleError): RowChange | undefined;
 }
 
-interface Line {
-  text: string;
-  entry?: Entry;
-}
+export class Outbox implements Part {
+  /** The writes whose results are not stored, in order. */
+  private readonly open = new Set<QueuedWrite>();
+  private readonly byKey = new Map<string, QueuedWrite[]>();
+  private readonly log: { key: string; writes: QueuedWrite[] }[] = [];
+  private nextRow = 0;
+  private pendingBytes = 0;
+  private settledBytes = 0;
+  private unsaved = {
+    writes: [] as QueuedWrite[],
+    results: [] as QueuedWrite[],
+    rows: [] as RowChange[],
+  };
+  private lacksRoom = false;
 
-export class Outbox {
-  /** The id of the last event that has arrived in this membership. */
-  received = 0;
-  /** The id of a state request that has arrived ahead of that, until the server is told. */
-  asked = 0;
-  private confirmed = 0;
-  private onlyUrgent = true; // no other call has been sent in this membership
-  private nextSeq = 1; // of the first line of the batch
-  private batch: Line[] = [];
-  private batchBytes = 0;
-  private bodyBytesMax = Infinity;
-  private readonly entries = new Map<Call, Entry>(); // in the order made
-  private readonly numbered = new Map<number, Entry>();
-  private readonly unsent = new Set<Entry>();
-  private readonly urgent = new Set<Entry>();
-  private readonly abandoned = new Set<number>();
-
-  get hasUnsent(): boolean {
-    return this.batch.length + this.unsent.size + this.urgent.size + this.abandoned.size > 0;
+  constructor(
+    private readonly owner: OutboxOwner,
+    readonly state: OutboxState = {
+      id: newOutboxId(),
+      next: 0,
+      pending: 0,
+      usedAt: 0,
+      journals: {},
+    },
+  ) {
+    // A storage that was restored from a backup then does not use its later numbers again.
+    state.next = Math.max(state.next, Date.now());
+    state.pending = 0;
   }
 
-  get hasUnanswered(): boolean {
-    return this.numbered.size > 0;
+  get isDrained(): boolean {
+    return this.open.size === 0;
   }
 
-  add(call: Call): void {
-    const entry = { call, received: this.received, deliveries: 0 };
-    this.entries.set(call, entry);
-    (call.urgent ? this.urgent : this.unsent).add(entry);
+  /** All that it has, in order. */
+  get writes(): QueuedWrite[] {
+    return [...new Set([...this.log.flatMap((row) => row.writes), ...this.open])];
   }
 
-  /** Tells the server that nobody gets the reply. Returns whether the call may take effect. */
-  withdraw(call: Call): boolean {
-    const entry = this.entries.get(call);
-    if (!entry) return false;
-    this.remove(entry);
-    if (entry.seq !== undefined) this.abandoned.add(entry.seq);
-    return entry.deliveries > 0;
+  keys(): Iterable<string> {
+    return this.byKey.keys();
   }
 
-  /** Numbers the next calls, once the server has accepted the earlier ones. */
-  fill(): void {
-    if (this.batch.length === 0) this.extend();
+  writesOf(key: string): readonly QueuedWrite[] {
+    return this.byKey.get(key) ?? [];
   }
 
-  /**
-   * The body of a last request, and the names of the writes that the server then has. It repeats
-   * the batch in progress, which may not have arrived, and adds as many further calls as fit.
-   */
-  sendAll(quota: Quota): { body: string; names: string[] } {
-    this.extend();
-    const lines = [toJson({ seq: this.nextSeq })];
-    for (const { text, entry } of this.batch) {
-      // No refusal of another request shows that this one had no effect.
-      if (entry) entry.deliveries = Infinity;
-      quota.bytes -= encoder.encode(text).length + 1;
-      if (quota.bytes >= 0) lines.push(text);
+  /** The caller must hold the outbox's lock. */
+  async load(): Promise<void> {
+    const all = new Map<number, QueuedWrite>();
+    for (const [key, text] of await this.owner.storage!.store.read(`${this.state.id}/log/`)) {
+      const row = parseJson(text) as unknown as LogRow;
+      const writes = row.writes.map((stored) => new QueuedWrite(this, stored));
+      for (const write of writes) all.set(write.number, write);
+      for (const [number, epoch, revision] of row.results)
+        Object.assign(all.get(number) ?? {}, { result: { epoch, revision } });
+      this.log.push({ key, writes });
+      this.nextRow = Number(key.slice(key.lastIndexOf("/") + 1)) + 1;
     }
-    const end = this.nextSeq + lines.length - 1;
-    const names = [...this.numbered].flatMap(([seq, { call }]) => (seq < end && call.name) || []);
-    return { body: lines.join("\n"), names };
-  }
-
-  /** The body of a request. Until refuse() says otherwise, its calls may have been delivered. */
-  send(header: JsonObject): string {
-    for (const { entry } of this.batch) if (entry) entry.deliveries++;
-    const lines = this.batch.map(({ text }) => text);
-    return [toJson({ seq: this.nextSeq, ...header }), ...lines].join("\n");
-  }
-
-  /** The server has the lines up to this number. sendAll() may have added later ones. */
-  accept(last = Infinity): void {
-    this.nextSeq += this.batch.splice(0, last + 1 - this.nextSeq).length;
-    if (this.batch.length === 0) this.batchBytes = 0;
-  }
-
-  /** The last request had no effect. With `error`, its calls fail instead of being repeated. */
-  refuse(error?: WaggleError): void {
-    for (const { entry } of this.batch)
-      if (entry && --entry.deliveries === 0 && error) this.finish(entry, error);
-  }
-
-  /** Takes the reply to a line. */
-  reply(seq: number, outcome: JsonObject | WaggleError, seen?: JsonObject[]): void {
-    const entry = this.numbered.get(seq);
-    if (!entry) return;
-    if (entry.call.internal || (outcome instanceof WaggleError && outcome.reply.erased))
-      this.abandoned.add(seq);
-    this.finish(entry, outcome, seen);
-  }
-
-  /** The membership has ended. Calls that cannot apply twice are kept for the next one. */
-  reset(): void {
-    this.accept();
-    [this.nextSeq, this.received, this.confirmed, this.asked] = [1, 0, 0, 0];
-    this.onlyUrgent = true;
-    for (const one of [this.numbered, this.unsent, this.urgent, this.abandoned]) one.clear();
-    const cause = "the membership ended before the answer came";
-    for (const entry of this.entries.values()) {
-      [entry.seq, entry.received] = [undefined, 0];
-      if (entry.call.repeatable || entry.deliveries === 0)
-        (entry.call.urgent ? this.urgent : this.unsent).add(entry);
-      else this.finish(entry, unknownOutcome(cause, { member_gone: true }));
+    for (const write of all.values()) {
+      write.noteStored();
+      this.index(write);
+      if (write.result) this.settledBytes += write.bytes;
+      else this.send(write, true);
     }
   }
 
-  limitBodies(bytes: number): void {
-    this.bodyBytesMax = bytes - HEADER_BYTES;
-  }
-
-  private extend(): void {
-    if (this.asked) this.append({ asked: this.asked });
-    this.asked = 0;
-    // The server must learn of an abandoned reply before that is confirmed.
-    for (const seq of this.abandoned) {
-      if (!this.append({ abandon: seq })) return;
-      this.abandoned.delete(seq);
+  /** `rows` are changed in the commit that stores the write. */
+  add(made: Omit<StoredWrite, "number" | "after">, ...rows: RowChange[]): QueuedWrite {
+    const { state, owner } = this;
+    if (state.pending >= PENDING_MAX || this.pendingBytes >= PENDING_BYTES_MAX)
+      throw new Overloaded(`the outbox is full: ${state.pending} writes are pending`);
+    const write = new QueuedWrite(this, { ...made, number: state.next++ });
+    for (const key of write.positional) {
+      const earlier = this.writesOf(key).at(-1);
+      if (earlier && !earlier.result) write.after = Math.max(write.after ?? 0, earlier.number);
     }
-    // Restoring a membership can take more lines than may be unconfirmed.
-    if (this.onlyUrgent && this.urgent.size > 0) this.confirm(this.received);
-    for (const entry of this.urgent) if (!this.append(entry.call.line(), entry)) return;
-    for (const entry of this.unsent) {
-      this.onlyUrgent = false;
-      if (!this.confirm(entry.received)) return;
-      const preface = entry.call.preface?.();
-      if (preface && !this.append(preface.line)) return;
-      preface?.onSent();
-      if (!this.append(entry.call.line(), entry)) return;
+    this.index(write);
+    if (owner.storage) {
+      this.unsaved.writes.push(write);
+      this.unsaved.rows.push(...rows);
+      owner.storage.save(this);
+    } else {
+      write.noteStored();
     }
-    this.confirm(this.received);
+    this.send(write, false);
+    owner.onChange?.(write);
+    return write;
   }
 
-  private confirm(event: number): boolean {
-    if (event > this.confirmed && this.append({ received: event })) this.confirmed = event;
-    return event <= this.confirmed;
-  }
-
-  /** Returns false if the batch is full. */
-  private append(line: JsonObject, entry?: Entry): boolean {
-    const text = toJson(line);
-    const bytes = encoder.encode(text).length + 1;
-    if (entry && bytes > this.bodyBytesMax) {
-      const limit = `the limit is ${this.bodyBytesMax} (http.body_bytes)`;
-      this.finish(entry, new Rejected(`the call has ${bytes} bytes; ${limit}`));
-      return true;
+  /** Refuses the settled writes that a restore has undone. */
+  markLost(writes: QueuedWrite[]): void {
+    const error = new WaggleError("a restore has undone this write", {
+      code: "stale",
+      reason: "lost",
+    });
+    for (const write of writes) {
+      write.lostAt = `${write.result!.epoch}@${write.result!.revision}`;
+      this.noteResult(write, REFUSED, error);
     }
-    const fits = this.batchBytes + bytes <= Math.min(BATCH_BYTES_MAX, this.bodyBytesMax);
-    if (this.batch.length >= (fits ? BATCH_LINES_MAX : 1)) return false;
-    if (entry) {
-      entry.seq = this.nextSeq + this.batch.length;
-      this.numbered.set(entry.seq, entry);
-      this.unsent.delete(entry);
-      this.urgent.delete(entry);
+  }
+
+  /** Stores its state, with these rows. */
+  save(...rows: RowChange[]): void {
+    this.unsaved.rows.push(...rows);
+    this.owner.storage!.save(this);
+  }
+
+  /** Ends the waits for the writes that are not settled. */
+  close(): void {
+    const fate = this.owner.storage ? "stays in the storage" : "may be lost";
+    for (const write of this.open)
+      if (!write.result)
+        write.noteOutcome(
+          new Timeout(`the agent closed, and the write ${fate}`, { code: "unknown" }),
+        );
+  }
+
+  take(changes: RowChange[]): (error?: WaggleError) => void {
+    const { state, unsaved } = this;
+    this.unsaved = { writes: [], results: [], rows: [] };
+    const [writes, { results }] = [unsaved.writes.filter((write) => this.open.has(write)), unsaved];
+    const key = `${state.id}/log/${padded(this.nextRow++)}`;
+    const row: LogRow = {
+      writes: writes.map((write) => write.toStored()),
+      results: results.map(({ number, result }) => [number, result!.epoch, result!.revision]),
+    };
+    const addsRow = writes.length + results.length > 0;
+    const pruned = this.prunableRows();
+    state.usedAt = Date.now();
+    for (const old of this.log.slice(0, pruned)) changes.push([old.key]);
+    for (const other of unsaved.rows) changes.push(other);
+    if (addsRow) changes.push([key, stringify(row)]);
+    changes.push([STATES + state.id, stringify(state)]);
+    return (error) => {
+      this.lacksRoom = !!error;
+      if (error) return this.onFailure(unsaved, error);
+      this.forget(this.log.splice(0, pruned).flatMap((old) => old.writes));
+      if (addsRow) this.log.push({ key, writes });
+      for (const write of results) this.open.delete(write);
+      for (const write of writes) write.noteStored();
+      this.owner.membership.sendReady();
+    };
+  }
+
+  private onFailure({ writes, results, rows }: Outbox["unsaved"], error: WaggleError): void {
+    for (const write of writes) if (!write.result) this.settle(write, error);
+    // Without its write, a refusal that is being sent again must stay where it is.
+    const kept = rows.filter(([, value]) => value !== undefined);
+    this.unsaved.results = [...results, ...this.unsaved.results];
+    this.unsaved.rows = [...kept, ...this.unsaved.rows];
+    if (results.length + kept.length > 0) this.save();
+  }
+
+  private prunableRows(): number {
+    let [count, bytes] = [0, this.settledBytes];
+    for (const { writes } of this.log) {
+      const isOld = writes.every(
+        ({ madeAt, settledAt = madeAt }) => settledAt + SETTLED_TIME < Date.now(),
+      );
+      if (
+        !(isOld || bytes > SETTLED_BYTES_MAX || this.lacksRoom) ||
+        writes.some((write) => this.open.has(write))
+      )
+        break;
+      for (const write of writes) bytes -= write.bytes;
+      count++;
     }
-    this.batch.push({ text, entry });
-    this.batchBytes += bytes;
-    return true;
+    return count;
   }
 
-  private finish(entry: Entry, outcome: JsonObject | WaggleError, seen?: JsonObject[]): void {
-    this.remove(entry);
-    entry.call.settle(outcome, seen);
+  private index(write: QueuedWrite): void {
+    for (const key of write.keys) this.byKey.get(key)?.push(write) ?? this.byKey.set(key, [write]);
   }
 
-  private remove(entry: Entry): void {
-    this.entries.delete(entry.call);
-    this.unsent.delete(entry);
-    this.urgent.delete(entry);
-    if (entry.seq === undefined) return;
-    this.numbered.delete(entry.seq);
-    if (entry.seq >= this.nextSeq) this.batch[entry.seq - this.nextSeq] = { text: NO_CALL };
+  private forget(writes: QueuedWrite[]): void {
+    const gone = new Set(writes);
+    for (const write of writes) this.settledBytes -= write.bytes;
+    for (const key of new Set(writes.flatMap((write) => write.keys))) {
+      const rest = this.writesOf(key).filter((write) => !gone.has(write));
+      if (rest.length > 0) this.byKey.set(key, rest);
+      else this.byKey.delete(key);
+    }
+  }
+
+  private send(write: QueuedWrite, mayHaveRun: boolean): void {
+    const { membership, storage } = this.owner;
+    const { number, madeAt, op, bases, after } = write;
+    const [id, stored] = [this.state.id, !!storage];
+    let args = mayBeLarge(op, write.args) ? undefined : write.args;
+    let upload: Promise<void> | undefined;
+    const call: Call = {
+      line: () => {
+        const confirmed = this.open.values().next().value!.number - 1;
+        const age_ms = write.isPrompt(membership) ? undefined : Math.max(Date.now() - madeAt, 0);
+        const outbox = {
+          id,
+          number,
+          confirmed,
+          after,
+          stored,
+          age_ms,
+          lost_at: write.lostAt,
+          bases,
+        };
+        return { ...args, op, outbox } as JsonObject;
+      },
+      isReady: () => {
+        if (write.isStored && !args)
+          upload ??= this.upload(write).then((small) => ((args = small), membership.sendReady()));
+        return write.isStored && !!args;
+      },
+      settle: (outcome, _seen, epoch) => this.settle(write, outcome, epoch),
+      numbered: {
+        outbox: id,
+        stored,
+        number,
+        madeAt,
+        op,
+        key: write.args.key as string | undefined,
+      },
+      repeatable: true,
+      name: write.keys[0] ?? op,
+    };
+    write.withdraw = () => void membership.withdraw(call);
+    this.open.add(write);
+    this.state.pending++;
+    this.pendingBytes += write.bytes;
+    membership.send(call, mayHaveRun);
+  }
+
+  /** Returns the arguments of a put with a stub in place of a large value. */
+  private async upload(write: QueuedWrite): Promise<JsonObject | undefined> {
+    const { uploads, connection } = this.owner;
+    const { base64, ...args } = write.args;
+    const whole = {
+      ...args,
+      key: write.keys[0]!,
+      value: valueOf({ type: "", base64, value: args.value }),
+    };
+    for (let failures = 1; !connection.closed.aborted && !write.result; failures++) {
+      try {
+        return await uploads.put(whole, undefined, async (small) => small);
+      } catch (error) {
+        if (!isTemporary(error) && !write.result)
+          return void this.settle(write, error as WaggleError);
+      }
+      await backOff(failures, connection.closed);
+    }
+    return undefined;
+  }
+
+  private settle(write: QueuedWrite, outcome: JsonObject | WaggleError, epoch?: string): void {
+    if (!(outcome instanceof WaggleError)) {
+      // A condition `if_mine` names this number.
+      const reply = { ...outcome, incarnation: this.state.id, seq: write.number };
+      const result = {
+        epoch: epoch ?? this.owner.membership.writes.epoch!,
+        revision: Number(outcome.revision),
+      };
+      return this.end(write, result, reply);
+    }
+    // The positions of the edits behind it count on its effect.
+    const refused = new Map([[write.number, write]]);
+    const keys = new Set(write.keys);
+    for (const key of keys)
+      for (const later of this.writesOf(key)) {
+        if (later.result || !refused.has(later.after!)) continue;
+        refused.set(later.number, later);
+        for (const other of later.keys) keys.add(other);
+      }
+    const text = `an earlier write that this edit builds on has failed: ${outcome.message}`;
+    const consequence =
+      outcome instanceof Timeout || !write.isStored
+        ? outcome
+        : new Conflict(text, { reason: "base_lost" });
+    // A listener of the first may write again, and must find none of them pending.
+    for (const one of refused.values()) one.result = REFUSED;
+    for (const one of refused.values())
+      this.end(one, REFUSED, one === write ? outcome : consequence);
+  }
+
+  private end(write: QueuedWrite, result: Position, outcome: JsonObject | WaggleError): void {
+    write.withdraw();
+    this.state.pending--;
+    this.pendingBytes -= write.bytes;
+    this.settledBytes += write.bytes;
+    if (!write.isStored || !this.owner.storage) {
+      this.open.delete(write);
+      this.forget([write]);
+    }
+    this.noteResult(write, result, outcome);
+    write.noteOutcome(outcome);
+  }
+
+  private noteResult(
+    write: QueuedWrite,
+    result: Position,
+    outcome: JsonObject | WaggleError,
+  ): void {
+    write.result = result;
+    write.settledAt = Date.now();
+    const row = outcome instanceof WaggleError ? this.owner.onRefusal?.(write, outcome) : undefined;
+    if (this.owner.storage && write.isStored) {
+      this.unsaved.results.push(write);
+      this.save(...(row ? [row] : []));
+    }
+    this.owner.onChange?.(write);
   }
 }

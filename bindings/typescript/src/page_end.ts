@@ -54,3 +54,10 @@ export function runAtPageEnd(action: (quota: Quota) => void): () => void {
   actions.add(action);
   return () => actions.delete(action);
 }
+
+/** The browser asks its user before it leaves the page while this holds. Returns what cancels this. */
+export function askBeforeLeaving(condition: () => boolean): () => void {
+  const ask = (event: Event) => condition() && event.preventDefault();
+  if (globalThis.document) addEventListener("beforeunload", ask);
+  return () => globalThis.document && removeEventListener("beforeunload", ask);
+}

@@ -8,7 +8,7 @@ import type { OperationName } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import { inGroups, type JsonObject, toJson } from "./json.js";
 import { LaggingReads } from "./lagging_reads.js";
-import type { Preface } from "./outbox.js";
+import type { Preface } from "./call_lines.js";
 import { RecentMap } from "./recent_map.js";
 import { ShownVersions } from "./shown_versions.js";
 

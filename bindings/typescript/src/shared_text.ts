@@ -1,26 +1,22 @@
-// A text that several people edit at once.
+// A text that several people edit at once. Each edit is a write in an outbox, and the change stream
+// brings others' edits; TextDraft relates the two.
 //
-// With `as_of`, the server reads a position in that revision plus all edits of this membership. The
-// draft is exactly that text, so the server places each edit. A batch of edits waits for the replies
-// to the last one. Between batches the draft takes a newer revision, unless comparing the texts
-// leaves the place of a queued edit in doubt. Only a lost view, as in a restart, forces a guess.
+// The whole text is fetched only at the start, and if the server cannot give the edits since the
+// last revision. It then replaces the draft once that has no edit which it may lack.
 
-import { backOff, ignore, pause } from "./cancellation.js";
+import { abortable, backOff, ignore, pause, Scope } from "./cancellation.js";
+import { type Change, followBatches, FROM_START } from "./changes.js";
 import type { Connection } from "./connection.js";
 import { parseCursor, type Position } from "./cursors.js";
-import { Conflict, isTemporary, Rejected, Timeout, type WaggleError } from "./errors.js";
-import type { Fence } from "./fence.js";
+import { isTemporary, Rejected, Unavailable, type WaggleError } from "./errors.js";
+import type { Journal } from "./journal.js";
 import { type JsonObject, wellFormed } from "./json.js";
-import { LocalCopy } from "./local_copy.js";
-import type { MemberCalls } from "./member_calls.js";
-import { type Membership, ownerOf, type Session } from "./membership.js";
-import type { OpenWrites } from "./open_writes.js";
-import { type Step, TextDraft } from "./text_draft.js";
+import type { Outbox } from "./outbox.js";
+import { Moment, type QueuedWrite } from "./queued_write.js";
+import { unknownOutcome } from "./retry.js";
+import { type Span, type Step, TextDraft } from "./text_draft.js";
 import { editBetween, editsBetween, moveIndex, splitsPair, type TextEdit } from "./text_edits.js";
-import { uniqueId } from "./unique_id.js";
-import { valueOf } from "./values.js";
-
-const REREAD_INTERVAL = 500;
+import type { Value } from "./values.js";
 
 export interface SharedTextOptions {
   /**
@@ -31,54 +27,49 @@ export interface SharedTextOptions {
 }
 
 /** What a text needs of its agent. */
-interface TextOwner {
-  connection: Connection;
-  membership: Membership;
-  calls: MemberCalls;
-  openWrites: OpenWrites;
-  /** Of the task whose work has opened the text. */
-  fence: Fence | undefined;
+export interface TextOwner {
+  readonly connection: Connection;
+  readonly outbox: Outbox;
+  /** Only with a storage. */
+  readonly journal: Journal<TextEntry> | undefined;
+  add(op: "insert" | "erase", args: JsonObject, base: JsonObject): QueuedWrite;
+  /** Resolves when the agent's earlier calls on the key have taken effect. */
+  afterWrites(): Promise<unknown>;
+  isOnline(): boolean;
   warn(error: Error): void;
-  /** The agent's open texts, by key. */
-  texts: Map<string, SharedText>;
+  /** The application has had the text as of this position. */
+  onClose(at: Position): void;
 }
 
-/** A step without a final result. If it has applied, a version after `since` has its `tag`. */
-interface Failure {
-  step: Step;
-  tag: string;
-  since: number;
-  error: WaggleError;
+interface Progress {
+  /** Where the change stream continues. Undefined: it starts with the whole text. */
+  cursor?: string | undefined;
+  /** The cursor of the server's text that is shown. */
+  base: string;
+  /** That text is not empty. */
+  hasUnits: boolean;
+  /** The number of the last own edit. */
+  last: number;
 }
 
-function textOf(record: JsonObject | undefined): string {
-  return record?.type === "shared-text" ? String(valueOf(record)) : "";
-}
-
-/** The server cannot reconstruct the text that the position refers to. */
-function hasLostBase(error: WaggleError): boolean {
-  return error.reason === "base_lost" || /^as_of |^an earlier write to /.test(error.message);
-}
+/** A snapshot, an own edit with its number, or a change from the stream. */
+export type TextEntry =
+  | { spans: Span[]; applied: number; progress: Progress }
+  | { edit: TextEdit; number: number }
+  | { steps?: Step[] | undefined; through: number; cursor: string };
 
 /** Indexes and counts are those of a JavaScript string. */
 export class SharedText {
-  private readonly draft = new TextDraft();
-  private readonly closed: AbortSignal;
-  private readonly copy: LocalCopy;
-  /** The revision that positions refer to. */
-  private base: Position = { epoch: "", revision: 0 };
-  /** The revision of the last confirmed edit, or else that of `base`. */
-  private confirmed = 0;
-  /** The membership that has sent the edits since `base`. */
-  private author: Session | undefined;
-  private readonly replies = new Set<Promise<void>>();
-  private failures: Failure[] = [];
-  private sending: Promise<void> | undefined;
+  private draft = new TextDraft();
+  private progress: Progress = { base: FROM_START, hasUnits: false, last: 0 };
+  /** The own writes that the server's text may lack, in order. */
+  private writes: QueuedWrite[] = [];
+  private readonly lifetime: Scope;
+  private readonly arrival = Moment.create<void>();
+  private refusal: WaggleError | undefined; // of an edit since the text was last saved
   private opening: Promise<void> | undefined;
   private closing: Promise<void> | undefined;
-  private refusal: unknown;
   private isOpen = false;
-  private isRereading = false;
 
   /** Use Agent.sharedText(). */
   constructor(
@@ -86,9 +77,7 @@ export class SharedText {
     private readonly owner: TextOwner,
     private readonly options: SharedTextOptions,
   ) {
-    this.closed = owner.connection.closed;
-    const onChange = () => this.takeCopy();
-    this.copy = new LocalCopy(owner.connection, () => this.readCursor(), key, { onChange });
+    this.lifetime = new Scope(owner.connection.closed);
   }
 
   /** The text with all own edits. */
@@ -96,9 +85,9 @@ export class SharedText {
     return this.draft.value;
   }
 
-  /** True while an own edit is not stored. */
+  /** True while an own edit is not settled. */
   get pending(): boolean {
-    return this.draft.hasEdits;
+    return this.writes.some(({ result }) => !result);
   }
 
   insert(index: number, text: string): void {
@@ -109,22 +98,32 @@ export class SharedText {
     this.edit({ index, count, text: "" });
   }
 
-  /** Replaces the one range that differs. `caret` tells which of several equal letters is new. */
+  /** Changes only what differs. `caret` tells which of several equal letters is new. */
   set(value: string, caret = value.length): void {
-    this.edit(editBetween(this.value, value, caret));
+    const whole = editBetween(this.value, value, caret);
+    this.check(whole);
+    const { index, count, text } = whole;
+    for (const edit of editsBetween(this.value.slice(index, index + count), text))
+      this.edit({ ...edit, index: index + edit.index });
   }
 
-  /** Waits until all edits are stored, however long an outage lasts. Throws if one is refused. */
+  /** Waits until all edits are settled, however long an outage lasts. Throws if one is refused. */
   async saved(): Promise<void> {
-    await this.sending;
+    const { closed } = this.owner.connection;
+    if (!this.pending) return;
+    while (this.pending && !closed.aborted) await abortable(this.settled(), closed).catch(ignore);
+    if (this.refusal) throw this.refusal;
+    if (this.pending)
+      throw unknownOutcome(`the agent closed before the edits of '${this.key}' were settled`);
   }
 
-  /** Waits like saved(), and stops following. The value stays readable. */
+  /** Stops following. It waits like saved(), unless the edits are in a storage. */
   async close(): Promise<void> {
     this.isOpen = false;
-    this.closing = this.saved().finally(() => {
-      if (this.owner.texts.get(this.key) === this) this.owner.texts.delete(this.key);
-      this.copy.close();
+    this.closing ??= (this.owner.journal?.saved() ?? this.saved()).finally(() => {
+      this.lifetime.abort(new Unavailable(`the shared text '${this.key}' is closed`));
+      this.owner.journal?.close();
+      this.owner.onClose(parseCursor(this.progress.base));
     });
     await this.closing;
   }
@@ -139,27 +138,57 @@ export class SharedText {
 
   /** Use Agent.sharedText(). */
   async open(): Promise<void> {
-    await (this.opening = this.copy.open());
-    const record = this.copy.getRecord(this.key);
-    if (record && record.type !== "shared-text" && record.value !== "") {
-      const text = `'${this.key}' is of type ${record.type}, not shared-text`;
-      throw new Rejected(text, { reason: "type_mismatch" });
-    }
-    this.rebase(record, this.copy.cursor);
+    await (this.opening = this.load());
     this.isOpen = true;
   }
 
-  /** The agent calls this with `isLast` when the page closes, because no reply can be awaited. */
-  sendQueued(isLast = false): void {
-    if (this.failures.length > 0 || !this.draft.hasEdits) return;
-    // The server accepts only a revision that it has told this membership about.
-    if (!this.author) this.readCursor().catch(ignore);
-    this.author ??= this.owner.membership.latest!;
-    for (const step of this.draft.takeSteps(isLast)) this.replies.add(this.send(step, this.author));
+  private async load(): Promise<void> {
+    const { connection, journal, isOnline, afterWrites } = this.owner;
+    const isComplete = await this.restore();
+    const limit = new Scope(this.lifetime);
+    try {
+      if (!journal) await afterWrites();
+      void this.follow();
+      if (journal && !isOnline())
+        throw new Unavailable(
+          `'${this.key}' has queued writes that were made without its SharedText; open it when they are settled`,
+        );
+      const { timeout, link } = connection;
+      const silent = () =>
+        new Unavailable(`the text did not arrive from the server in ${timeout} ms`);
+      await abortable(
+        this.arrival,
+        limit.abortAfter(timeout, silent, () => link.timeLeft(timeout)),
+      );
+    } catch (error) {
+      if (!journal || !isComplete || !isTemporary(error) || this.lifetime.aborted) throw error;
+    } finally {
+      limit.detach();
+    }
   }
 
-  private edit({ index, count, text }: TextEdit): void {
-    this.closed.throwIfAborted();
+  /** Returns false if the outbox has a write of the key that the draft lacks. */
+  private async restore(): Promise<boolean> {
+    const { journal, outbox } = this.owner;
+    const snapshot = () => ({
+      spans: this.draft.spans,
+      applied: this.draft.applied,
+      progress: this.progress,
+    });
+    for (const entry of (await journal?.load(snapshot)) ?? []) this.take(entry);
+    if (journal?.isBorrowed) this.replace(this.draft.stored, this.progress.cursor);
+    const { revision } = parseCursor(this.progress.cursor ?? FROM_START);
+    this.writes = outbox
+      .writesOf(this.key)
+      .filter(({ result }) => (result?.revision ?? Infinity) > revision);
+    for (const write of this.writes) if (!write.result) this.watch(write);
+    const isComplete = this.writes.every(({ number }) => number <= this.progress.last);
+    if (!isComplete) this.progress.cursor = undefined;
+    return isComplete;
+  }
+
+  private check({ index, count, text }: TextEdit): void {
+    this.owner.connection.closed.throwIfAborted();
     if (!this.isOpen) throw new Rejected(`the shared text '${this.key}' is closed`);
     const { value } = this;
     const isIndex = (at: number) =>
@@ -168,172 +197,151 @@ export class SharedText {
       throw new Rejected(`${index} to ${index + count} is outside the text, or splits a character`);
     if (typeof text !== "string" || wellFormed(text) !== text)
       throw new Rejected("expected a string without half of a surrogate pair");
-    this.draft.edit({ index, count, text });
-    if (this.draft.hasEdits) (this.sending ??= this.sendAll()).catch(ignore);
   }
 
-  private async sendAll(): Promise<void> {
-    this.refusal = undefined;
-    for (let failures = 0; this.draft.hasEdits && !this.closed.aborted;) {
-      this.sendQueued();
-      for (const reply of this.replies) await reply;
-      this.replies.clear();
-      failures = this.failures.length > 0 ? failures + 1 : 0;
-      if (failures > 0) await this.owner.openWrites.track(this.key, this.recover(failures));
-      else if (this.draft.hasEdits) await this.reread(); // the copy may never catch up with a typist
-    }
-    this.sending = undefined;
-    this.replies.clear(); // of a batch that a closing page has sent
-    if (this.draft.hasEdits)
-      this.refuse(new Timeout(`the agent closed, and edits of '${this.key}' may be lost`));
-    const { refusal } = this;
-    this.takeCopy();
-    if (refusal) throw refusal;
+  /** The insertion goes first, so that the text it replaces stays if it is refused. */
+  private edit(edit: TextEdit): void {
+    this.check(edit);
+    const { index, count, text } = edit;
+    if (!this.pending) this.refusal = undefined;
+    const [at, end] = [this.draft.positionOf(index), this.draft.positionOf(index + count)];
+    if (text) this.send("insert", { at: end, text }, { index: index + count, count: 0, text });
+    if (count > 0) this.send("erase", { at, count: end - at }, { index, count, text: "" });
   }
 
-  private async send(step: Step, author: Session): Promise<void> {
-    const { op, ...position } = step;
-    const [tag, since] = [uniqueId(), this.confirmed];
-    const as_of = `${this.base.epoch}@${this.base.revision}`;
-    const args = { key: this.key, ...position, as_of, metadata: { edit: tag } };
+  private send(op: "insert" | "erase", args: JsonObject, edit: TextEdit): void {
+    const { epoch, revision } = parseCursor(this.progress.base);
+    const base: JsonObject = { [this.progress.hasUnits ? "counted" : "absent"]: true };
+    if (revision > 0) base.cursor = `${epoch}@${revision}`;
+    const write = this.owner.add(op, { key: this.key, ...args }, base);
+    this.writes.push(write);
+    this.watch(write);
+    this.record({ edit, number: write.number });
+  }
+
+  /** All later edits are refused with it, so its refusal must be undone before the next one. */
+  private watch(write: QueuedWrite): void {
+    write.onRefusal = (error) => {
+      if (!this.writes.includes(write) || this.lifetime.aborted) return;
+      this.refusal ??= error;
+      this.writes = this.writes.filter(({ number }) => number < write.number);
+      this.update(() => this.draft.undo(write.number));
+      this.owner.warn(error);
+    };
+  }
+
+  private settled(): Promise<unknown> {
+    return Promise.all(this.writes.map((write) => write.ended()));
+  }
+
+  private async follow(): Promise<void> {
+    const { connection, outbox } = this.owner;
     try {
-      const attempt = this.owner.fence?.attempt;
-      const write = this.owner.calls.run(op, attempt ? { ...args, attempt } : args, {
-        until: author.ended,
-      });
-      const { revision } = await this.owner.openWrites.track(this.key, write);
-      this.confirmed = Math.max(this.confirmed, Number(revision));
-      this.draft.settle(step, "applied");
-    } catch (thrown) {
-      const error = thrown as WaggleError;
-      if (isTemporary(thrown) || hasLostBase(error))
-        this.failures.push({ step, tag, since, error });
-      else this.undo([step], error);
-    }
-  }
-
-  /** Finds out which failed steps were applied, and queues the others again. */
-  private async recover(failures: number): Promise<void> {
-    for (; !this.closed.aborted; failures++) {
-      await backOff(failures, this.closed);
-      try {
-        // No earlier write applies after this read. After a refusal, the server also requires it.
-        const record = await this.owner.calls.run("get", { key: this.key });
-        const applied = await this.findApplied(record);
-        const isExact = applied && !this.failures.some(({ error }) => hasLostBase(error));
-        return this.resume(isExact ? await this.lastConfirmed(record) : record, applied);
-      } catch (error) {
-        if (isTemporary(error)) continue;
-        const steps = this.failures.splice(0).map(({ step }) => step);
-        return this.undo(steps, error);
+      for (let passes = 1; ; passes++) {
+        if (!this.progress.cursor) {
+          await abortable(this.settled(), this.lifetime);
+          // The next text has all of them that the swarm has kept, whatever their revisions.
+          this.writes = this.writes.filter(({ result }) => !result);
+        }
+        const stream = new Scope(this.lifetime);
+        let [change, isReset]: [Change | undefined, boolean] = [undefined, !this.progress.cursor];
+        const since = this.progress.cursor ?? FROM_START;
+        const query = { edits: "true", outbox: outbox.state.id };
+        for await (const batch of followBatches<Value>(
+          connection.streams,
+          this.key,
+          since,
+          stream.signal,
+          { query },
+        )) {
+          for (const one of batch.changes)
+            if (one.reset) [change, isReset] = [undefined, true];
+            else if (one.key === this.key) change = one;
+          if (!batch.consistent) continue;
+          if (this.lifetime.aborted || !this.receive(change, isReset, batch.cursor)) break;
+          [change, isReset, passes] = [undefined, false, 0];
+          this.arrival.resolve();
+        }
+        stream.abort(null);
+        this.lifetime.throwIfAborted();
+        this.progress.cursor = undefined;
+        await backOff(passes, this.lifetime);
       }
-    }
-  }
-
-  /** The tags of this agent's unconfirmed edits up to that record, unless the history lacks them. */
-  private async findApplied(record: JsonObject): Promise<Set<unknown> | undefined> {
-    const tags = new Set();
-    const [{ key }, { calls }] = [this, this.owner];
-    const since = this.failures.find(({ error }) => error instanceof Timeout)?.since;
-    if (since === undefined || Number(record.version ?? 0) <= since) return tags;
-    try {
-      const log = await calls.run("log", { key, since, by: ownerOf(this.author!.agent) });
-      for (const { revision } of log.operations as JsonObject[]) {
-        const { metadata } = await calls.run("get", { key, at: revision! });
-        const { edit } = Object(metadata);
-        if (!this.failures.some(({ tag }) => tag === edit)) continue;
-        tags.add(edit);
-        this.confirmed = Math.max(this.confirmed, Number(revision));
-      }
-      return log.more || Number(log.oldest) > since ? undefined : tags;
     } catch (error) {
-      if (isTemporary(error)) throw error;
-      return undefined;
+      this.arrival.reject(error);
+      if (this.isOpen && !this.lifetime.aborted) connection.report(error);
     }
   }
 
-  /** The oldest version with all own edits, if it is kept. The server accounts for later ones. */
-  private async lastConfirmed(current: JsonObject): Promise<JsonObject> {
-    const [{ epoch }, at] = [this.base, this.confirmed];
-    if (parseCursor(String(current.cursor)).epoch !== epoch) return current;
-    const old = await this.owner.calls.run("get", { key: this.key, at }).catch(ignore);
-    return old ? { ...old, cursor: `${epoch}@${at}` } : current;
-  }
-
-  private resume(record: JsonObject, applied: Set<unknown> | undefined): void {
-    const failures = this.failures.splice(0);
-    const unknown = failures.filter(({ error }) => !applied && error instanceof Timeout);
-    for (const failure of failures) {
-      // An unknown step is not repeated. The record shows whether it has applied.
-      const isDone = applied?.has(failure.tag) || unknown.includes(failure);
-      this.draft.settle(failure.step, isDone ? "applied" : "queued");
+  /** Returns false if the draft cannot follow, so that it needs the whole text. */
+  private receive(change: Change | undefined, isReset: boolean, cursor: string): boolean {
+    const { revision } = parseCursor(cursor);
+    const { type, value, edits, own_through = 0 } = change?.record ?? {};
+    if (!this.isOpen && type && type !== "shared-text" && value !== "")
+      throw new Rejected(`'${this.key}' is of type ${type}, not shared-text`, {
+        reason: "type_mismatch",
+      });
+    this.writes = this.writes.filter(({ result }) => (result?.revision ?? Infinity) > revision);
+    if (isReset || (change && !edits)) {
+      if (this.writes.length > 0 || edits) return false;
+      this.update(() => this.replace(type === "shared-text" ? String(value) : "", cursor));
+      return true;
     }
-    this.author = undefined; // without own edits since `base`, any membership can go on from it
-    const isEdited = this.confirmed > this.base.revision || !applied;
-    if (!isEdited && !failures.some(({ error }) => hasLostBase(error))) return;
-    if (!this.draft.canRebase(textOf(record)))
-      this.owner.warn(new Conflict(`edits of '${this.key}' may be misplaced by a rejoin`));
-    this.update(() => this.rebase(record, String(record.cursor)));
-    if (unknown[0]) this.refuse(unknown[0].error);
+    const fits = this.record({
+      steps: edits as Step[] | undefined,
+      through: Number(own_through),
+      cursor,
+    });
+    // An insertion that is settled must have arrived, unless it was refused while the text was closed.
+    return fits && this.draft.firstUncommitted >= (this.writes[0]?.number ?? Infinity);
   }
 
-  private takeCopy(): void {
-    if (!this.isOpen || this.closed.aborted || this.sending || this.isRereading) return;
-    const { cursor } = this.copy;
-    const { epoch, revision } = parseCursor(cursor);
-    if (epoch !== this.base.epoch) void this.followNewEpoch();
-    else if (revision >= this.confirmed)
-      this.update(() => this.rebase(this.copy.getRecord(this.key), cursor));
+  private replace(text: string, cursor: string | undefined): void {
+    this.draft = TextDraft.of(text);
+    this.progress = { cursor, base: cursor ?? FROM_START, hasUnits: text !== "", last: 0 };
   }
 
-  /** The revisions of two epochs do not tell whether the copy has this agent's edits. A read has. */
-  private async followNewEpoch(): Promise<void> {
-    this.isRereading = true;
-    await this.reread();
-    await pause(REREAD_INTERVAL, this.closed);
-    this.isRereading = false;
-    this.takeCopy();
+  private record(entry: TextEntry): boolean {
+    const shown = this.take(entry);
+    if (!shown) return false;
+    this.owner.journal?.append(entry);
+    this.notify(shown);
+    return true;
   }
 
-  private async reread(): Promise<void> {
-    const { confirmed } = this;
-    const record = await this.owner.calls.run("get", { key: this.key }).catch(ignore);
-    const isStale = confirmed !== this.confirmed || this.replies.size + this.failures.length > 0;
-    if (record && !isStale && this.draft.canRebase(textOf(record)))
-      this.update(() => this.rebase(record, String(record.cursor)));
+  /** Returns others' edits that it has revealed, or undefined if it does not fit the draft. */
+  private take(entry: TextEntry): TextEdit[] | undefined {
+    const { draft, progress } = this;
+    if ("spans" in entry) {
+      [this.draft, this.progress] = [new TextDraft(entry.spans, entry.applied), entry.progress];
+      return [];
+    }
+    if ("edit" in entry) {
+      const { index, count, text } = entry.edit;
+      if (text) draft.insert(index, text, entry.number);
+      else draft.erase(index, count, entry.number);
+      progress.last = entry.number;
+      return [];
+    }
+    if (entry.steps && !draft.apply(entry.steps, entry.through)) return undefined;
+    progress.cursor = entry.cursor;
+    const edits = draft.reveal();
+    if (edits) [progress.base, progress.hasUnits] = [entry.cursor, !draft.isStoredEmpty];
+    return edits ?? [];
   }
 
-  private readCursor(): Promise<JsonObject> {
-    const args = { glob: this.key, limit: 1, keys_only: true };
-    return this.owner.calls.run("list", args, { internal: true });
-  }
-
-  private rebase(record: JsonObject | undefined, cursor: string): void {
-    this.draft.rebase(textOf(record));
-    this.base = parseCursor(cursor);
-    this.confirmed = this.base.revision;
-    this.author = undefined;
-  }
-
-  /** Tells the program what `action` does to the value. */
+  /** For a change whose edits can only be guessed from the two texts. */
   private update(action: () => void): void {
     const before = this.value;
     action();
-    const { value } = this;
-    if (value === before) return;
-    const edits = editsBetween(before, value);
+    this.owner.journal?.append();
+    if (this.isOpen) this.notify(editsBetween(before, this.value));
+  }
+
+  private notify(edits: TextEdit[]): void {
+    if (!this.isOpen || edits.length === 0) return;
     const move = (index: number) => moveIndex(index, edits);
-    const notify = async () => this.options.onChange?.({ value, move });
+    const notify = async () => this.options.onChange?.({ value: this.value, move });
     notify().catch(this.owner.connection.report);
-  }
-
-  private undo(steps: Step[], error: unknown): void {
-    this.update(() => steps.forEach((step) => this.draft.settle(step, "refused")));
-    this.refuse(error);
-  }
-
-  private refuse(error: unknown): void {
-    this.refusal ??= error;
-    this.owner.warn(error as Error);
   }
 }

@@ -9,11 +9,10 @@ import { RecentMap } from "./recent_map.js";
 const KEYS_MAX = 1_000_000;
 const PATTERNS_MAX = 128;
 
-/** A key's version, or without one its absence. */
-interface Shown {
+/** A key's record, or without one its absence. */
+export interface Shown {
   at: Position;
-  version?: number;
-  type?: string;
+  record?: JsonObject | undefined;
 }
 
 export class ShownVersions {
@@ -32,7 +31,7 @@ export class ShownVersions {
     this.lagging?.noteShown(key, !record, at);
     const known = this.keys.get(key)?.at;
     if (known === at || isBefore(at, known)) return;
-    this.keys.set(key, { at, version: record?.version, type: record?.type } as Shown);
+    this.keys.set(key, { at, record });
   }
 
   /** Follow it with add() for each key that exists. */
@@ -41,14 +40,22 @@ export class ShownVersions {
     if (!isBefore(at, this.listings.get(pattern))) this.listings.set(pattern, at);
   }
 
-  /** Returns an item of a "seen" line. */
-  find(key: string): JsonObject | undefined {
+  /** With `inListings`, a listing that lacked the key has shown its absence. */
+  lookUp(key: string, inListings = true): Shown | undefined {
     let shown = this.keys.get(key);
     // A forgotten key must not count as absent.
-    for (const [pattern, at] of shown || this.keys.size < KEYS_MAX ? this.listings : [])
+    for (const [pattern, at] of inListings && (shown || this.keys.size < KEYS_MAX)
+      ? this.listings
+      : [])
       if ((!shown || isBefore(shown.at, at)) && matchesKey(pattern, key)) shown = { at };
+    return shown;
+  }
+
+  /** Returns an item of a "seen" line. */
+  find(key: string): JsonObject | undefined {
+    const shown = this.lookUp(key);
     if (!shown) return undefined;
-    const { at, version, type } = shown;
+    const [{ at }, { version, type }] = [shown, shown.record ?? {}];
     return version === undefined
       ? { key, epoch: at.epoch, version: at.revision, deleted: true }
       : { key, epoch: at.epoch, version, type: type! };

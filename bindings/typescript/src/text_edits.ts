@@ -1,5 +1,5 @@
-// Compares two versions of a text. The change stream has only whole values, so this is how others'
-// edits are located. Indexes count UTF-16 code units, and never split a surrogate pair.
+// Compares two versions of a text, for a program that sets all of it, or after a reset of the change
+// stream. Indexes count UTF-16 code units, and never split a surrogate pair.
 
 /** Replaces `count` code units at `index` with `text`. */
 export interface TextEdit {
@@ -10,12 +10,13 @@ export interface TextEdit {
 
 const PROBES_MAX = 64; // of each length
 const ANCHOR_MIN = 16; // a shorter match between two long texts is taken for chance
+const SHORT_ANCHOR_MIN = 3; // the same between short ones
 
 export function splitsPair(text: string, index: number): boolean {
   return (text.codePointAt(index - 1) ?? 0) > 0xffff;
 }
 
-export function commonSuffix(a: string, b: string): number {
+function commonSuffix(a: string, b: string): number {
   let length = 0;
   while (length < a.length && a.at(-1 - length) === b.at(-1 - length)) length++;
   return splitsPair(a, a.length - length) ? length - 1 : length;
@@ -35,7 +36,7 @@ export function editBetween(before: string, after: string, caret = after.length)
 /** Returns where a long piece of `a` starts in both texts. */
 function findAnchor(a: string, b: string, mustBeUnique: boolean): [number, number] | undefined {
   const shorter = Math.min(a.length, b.length);
-  const least = Math.max(Math.min(ANCHOR_MIN, shorter / PROBES_MAX), 1);
+  const least = Math.max(Math.min(ANCHOR_MIN, shorter / PROBES_MAX), SHORT_ANCHOR_MIN);
   for (let length = shorter; length >= least; length >>= 1) {
     const stride = Math.max(length, Math.ceil(a.length / PROBES_MAX));
     for (let at = 0; at + length <= a.length; at += stride) {
@@ -52,11 +53,8 @@ function findAnchor(a: string, b: string, mustBeUnique: boolean): [number, numbe
   return undefined;
 }
 
-/**
- * The edits that turn `before` into `after`, from the last to the first, so none moves the next.
- * Without `mayGuess`, one edit covers all changes in a stretch of repeated text.
- */
-export function editsBetween(before: string, after: string, mayGuess = true): TextEdit[] {
+/** The edits that turn `before` into `after`, from the last to the first, so none moves the next. */
+export function editsBetween(before: string, after: string): TextEdit[] {
   const edits: TextEdit[] = [];
   const parts = [{ offset: 0, from: before, to: after }];
   for (let part; (part = parts.pop());) {
@@ -64,7 +62,7 @@ export function editsBetween(before: string, after: string, mayGuess = true): Te
     const { index: prefix, count, text: b } = editBetween(from, to);
     const a = from.slice(prefix, prefix + count);
     const index = offset + prefix;
-    const anchor = findAnchor(a, b, true) ?? (mayGuess && findAnchor(a, b, false));
+    const anchor = findAnchor(a, b, true) ?? findAnchor(a, b, false);
     if (anchor) {
       const [inA, inB] = anchor;
       parts.push({ offset: index, from: a.slice(0, inA), to: b.slice(0, inB) });

@@ -50,6 +50,11 @@ function textContent(
   return { source, type };
 }
 
+/** Takes encoded arguments. */
+export function mayBeLarge(op: string, { value, base64 }: JsonObject): boolean {
+  return op === "put" && sizeOf(base64 ?? value) * BYTES_PER_CHARACTER_MAX > CALL_BYTES_MAX;
+}
+
 const usedIterators = new WeakSet<object>();
 
 function readerOf(

@@ -45,7 +45,7 @@ function fromBase64(text: string): Uint8Array {
  * A number holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3. An amount that would round to zero
  * stays as it is, so that the counter refuses it.
  */
-function withoutRoundingError(amount: number): number {
+export function withoutRoundingError(amount: number): number {
   if (Number.isInteger(amount)) return amount;
   return Number(Number(amount.toPrecision(15)).toFixed(18)) || amount;
 }
@@ -125,6 +125,7 @@ export function valueOf(record: object): Value | undefined {
     size,
   } = record as JsonObject;
   if (typeof type !== "string") return undefined;
+  if ("replayed" in record) return value; // see PendingView
   if (typeof base64 === "string") return fromBase64(base64);
   if (type === "sealed")
     throw new Denied(`the value is sealed (${why}), and the HTTP server has no group keys`);

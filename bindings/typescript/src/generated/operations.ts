@@ -22,164 +22,172 @@ type Traits = {
   durations: string[];
   fields: string[];
   receives: boolean;
+  /** An outbox can number its calls, unless they are ephemeral. */
+  queued: boolean;
   holds: Holding[];
 };
 
 export const OPERATIONS: Record<OperationName, Traits> = {
-  get: { reads: true, durations: ["timeout"], fields: ["cursor"], receives: true, holds: [] },
-  list: { reads: true, durations: ["timeout"], fields: ["records", "cursor"], receives: true, holds: [] },
-  changes: { reads: true, durations: [], fields: ["from", "to", "snapshot", "reset", "bytes", "changes"], receives: true, holds: [] },
-  put: { reads: false, durations: ["expires", "ttl"], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": false, "flag": "ephemeral"}] },
-  patch: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  delete: { reads: false, durations: ["expires"], fields: ["code"], receives: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": true, "flag": "ephemeral"}] },
-  delete_prefix: { reads: false, durations: [], fields: ["level", "revision", "changed", "prefix", "deleted"], receives: true, holds: [] },
-  setfield: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  rmfield: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  incr: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  reset: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  reserve: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  release: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  handover: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  reclaim: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  add: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  remove: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  max: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  min: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  once: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  on: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  off: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  insert: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  erase: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  append: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  group: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  log: { reads: true, durations: [], fields: ["oldest", "until", "more", "operations"], receives: false, holds: [] },
-  diff: { reads: true, durations: [], fields: ["from", "to", "changes"], receives: false, holds: [] },
-  restore: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  revert: { reads: false, durations: [], fields: ["dry_run", "reverted", "skipped"], receives: true, holds: [] },
-  purge: { reads: false, durations: ["timeout"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  export: { reads: true, durations: [], fields: ["records", "more"], receives: false, holds: [] },
-  import: { reads: false, durations: [], fields: ["imported"], receives: true, holds: [] },
-  offer: { reads: false, durations: [], fields: ["key"], receives: false, holds: [{"rejoin": "restored", "kind": "offer", "event": "offer_settled", "named_by": ["key"], "releases": false}] },
-  withdraw: { reads: false, durations: [], fields: ["key"], receives: false, holds: [{"rejoin": "restored", "kind": "offer", "event": "offer_settled", "named_by": ["key"], "releases": true}] },
-  sync: { reads: false, durations: ["timeout"], fields: ["outcome", "round", "revision", "expected", "answered", "missing", "late", "elapsed_ms", "keys"], receives: false, holds: [] },
-  schedule_add: { reads: false, durations: ["every"], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  schedule_list: { reads: true, durations: [], fields: ["schedules"], receives: false, holds: [] },
-  schedule_remove: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  schedule_pause: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  schedule_resume: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  schedule_run: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
-  claim_renew: { reads: false, durations: ["ttl"], fields: ["pattern"], receives: false, holds: [] },
-  claim_release: { reads: false, durations: [], fields: ["pattern"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
-  claim_handover: { reads: false, durations: ["ttl"], fields: ["pattern"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
-  claim_list: { reads: true, durations: [], fields: ["claims"], receives: false, holds: [] },
-  guard_check: { reads: true, durations: [], fields: ["blocked"], receives: false, holds: [] },
-  task_add: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt", "fence"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
-  task_done: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: true, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
-  task_fail: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
-  task_wait: { reads: true, durations: ["wait"], fields: ["tasks", "all_done"], receives: false, holds: [] },
-  task_list: { reads: true, durations: [], fields: ["tasks"], receives: false, holds: [] },
-  task_show: { reads: true, durations: [], fields: ["id", "version", "title", "retries", "backoff_ms", "by", "added_at", "added", "state"], receives: false, holds: [] },
-  task_retry: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_retry_all: { reads: false, durations: [], fields: ["retried"], receives: false, holds: [] },
-  task_change: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_pause: { reads: false, durations: ["duration"], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  task_resume: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  task_limit: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  task_workers: { reads: true, durations: [], fields: ["workers"], receives: false, holds: [] },
-  task_groups: { reads: true, durations: [], fields: ["groups"], receives: false, holds: [] },
-  task_cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_cancel_all: { reads: false, durations: [], fields: ["cancelled"], receives: false, holds: [] },
-  task_spawn: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id", "task_id"], receives: false, holds: [] },
-  task_charge: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_budget: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_set_step: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  task_tree: { reads: true, durations: [], fields: ["tasks"], receives: false, holds: [] },
-  message_send: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed", "message_id"], receives: false, holds: [] },
-  message_receive: { reads: true, durations: ["wait"], fields: ["messages", "more", "unread"], receives: false, holds: [] },
-  message_ack: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  inbox: { reads: true, durations: [], fields: ["unread", "awaited_votes"], receives: false, holds: [] },
-  agent_describe: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  agent_forget: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  propose: { reads: false, durations: ["open_for"], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  vote: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  proposal_list: { reads: true, durations: [], fields: ["proposals"], receives: false, holds: [] },
-  proposal_show: { reads: true, durations: [], fields: ["id", "version", "title", "state", "by", "opened_at", "timeout_ms", "electorate", "changes"], receives: false, holds: [] },
-  cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, holds: [] },
-  presence_set: { reads: false, durations: ["ttl", "trail", "predicted_for"], fields: ["updated", "coalesced"], receives: false, holds: [{"rejoin": "restored", "kind": "entity", "event": "entity_lost", "named_by": ["entity", "entities"], "releases": false}] },
-  presence_remove: { reads: false, durations: [], fields: ["removed"], receives: false, holds: [{"rejoin": "restored", "kind": "entity", "event": "entity_lost", "named_by": ["entity", "entities"], "releases": true}] },
-  presence_near: { reads: true, durations: ["max_age", "time_resolution"], fields: [], receives: false, holds: [] },
-  presence_trail: { reads: true, durations: ["max_age"], fields: ["points"], receives: false, holds: [] },
-  presence_watch: { reads: true, durations: ["max_age", "time_resolution", "max_staleness", "batch", "ttl"], fields: ["watch"], receives: false, holds: [{"rejoin": "ends", "kind": "area_watch", "event": "watch_ended", "named_by": ["watch"], "releases": false}] },
-  presence_unwatch: { reads: true, durations: [], fields: ["watch"], receives: false, holds: [{"rejoin": "ends", "kind": "area_watch", "event": "watch_ended", "named_by": ["watch"], "releases": true}] },
-  presence_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
-  presence_release: { reads: false, durations: [], fields: ["pattern"], receives: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
-  realtime_set: { reads: false, durations: ["predicted_for"], fields: ["version", "server_tick", "clock", "compensation"], receives: false, holds: [] },
-  realtime_remove: { reads: false, durations: [], fields: ["version", "server_tick", "clock", "compensation"], receives: false, holds: [] },
-  realtime_input: { reads: false, durations: [], fields: ["version", "server_tick", "clock", "compensation"], receives: false, holds: [] },
-  realtime_resolve: { reads: false, durations: [], fields: ["version", "server_tick", "clock", "compensation"], receives: false, holds: [] },
-  realtime_snapshot: { reads: true, durations: [], fields: ["server_tick", "authority", "entities", "conflicts"], receives: false, holds: [] },
-  realtime_watch: { reads: true, durations: [], fields: ["ok"], receives: false, holds: [{"rejoin": "restored", "kind": "realtime_watch", "event": "realtime", "named_by": ["category"], "releases": false}] },
-  realtime_view: { reads: true, durations: [], fields: ["view_tick", "connected", "predicted", "interpolated"], receives: false, holds: [] },
-  realtime_unwatch: { reads: true, durations: [], fields: ["ok"], receives: false, holds: [{"rejoin": "restored", "kind": "realtime_watch", "event": "realtime", "named_by": ["category"], "releases": true}] },
-  conflict_list: { reads: true, durations: [], fields: ["conflicts"], receives: false, holds: [] },
-  conflict_show: { reads: true, durations: [], fields: ["conflict", "key", "kind", "parked_at", "state", "sides"], receives: false, holds: [] },
-  conflict_resolve: { reads: false, durations: [], fields: ["level", "revision", "changed", "key", "conflict"], receives: true, holds: [] },
-  receipt_list: { reads: true, durations: [], fields: ["receipts"], receives: false, holds: [] },
-  swarm_summary: { reads: true, durations: [], fields: ["swarm", "uptime_ms", "revision", "keys", "agents", "max_lag"], receives: false, holds: [] },
-  why: { reads: true, durations: ["min_age"], fields: ["findings", "omitted", "short_waits"], receives: false, holds: [] },
-  agent_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  agent_show: { reads: true, durations: [], fields: ["agent", "connected", "claims", "claim_count"], receives: false, holds: [] },
-  agent_history: { reads: true, durations: [], fields: ["writer", "items"], receives: false, holds: [] },
-  conflict_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  task_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  task_counts: { reads: true, durations: [], fields: ["waits", "ready", "held", "later", "dead"], receives: false, holds: [] },
-  task_links: { reads: true, durations: [], fields: ["stage", "after", "dependents", "dependent_count", "tree_open"], receives: false, holds: [] },
-  task_attempts: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  claim_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  proposal_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  round_list: { reads: true, durations: [], fields: ["rounds"], receives: false, holds: [] },
-  round_show: { reads: true, durations: [], fields: ["round", "outcome", "ended_ms", "elapsed_ms", "expected", "answered", "key_count", "scheduled", "dry_run", "missing", "keys"], receives: false, holds: [] },
-  presence_spaces: { reads: true, durations: [], fields: ["spaces"], receives: false, holds: [] },
-  key_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  key_history: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  tree_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  node_page: { reads: true, durations: [], fields: ["path", "items"], receives: false, holds: [] },
-  receipt_page: { reads: true, durations: [], fields: ["items"], receives: false, holds: [] },
-  receipt_show: { reads: true, durations: [], fields: ["key", "number", "at", "version", "rule", "decided_at", "inputs", "output", "hash", "previous"], receives: false, holds: [] },
-  subscribe: { reads: true, durations: ["max_staleness", "batch", "ttl"], fields: ["subscriptions"], receives: false, holds: [{"rejoin": "restored", "kind": "subscription", "event": "subscription_expired", "named_by": ["name", "pattern", "patterns"], "releases": false}] },
-  unsubscribe: { reads: true, durations: [], fields: ["subscriptions"], receives: false, holds: [{"rejoin": "restored", "kind": "subscription", "event": "subscription_expired", "named_by": ["name", "pattern", "patterns"], "releases": true}] },
-  subscriptions: { reads: true, durations: [], fields: ["subscriptions"], receives: false, holds: [] },
-  tree_show: { reads: true, durations: [], fields: ["tree", "nodes"], receives: true, holds: [] },
-  node_get: { reads: true, durations: [], fields: ["tree", "node", "parent", "content", "metadata", "deleted", "has_embedding"], receives: true, holds: [] },
-  tree_similar: { reads: true, durations: [], fields: ["tree", "nodes"], receives: true, holds: [] },
-  tree_list: { reads: true, durations: [], fields: ["trees"], receives: false, holds: [] },
-  node_create: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_update: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_move: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_metadata: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_delete: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_undelete: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  node_embed: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, holds: [] },
-  delta: { reads: true, durations: [], fields: ["from", "to", "snapshot", "changes", "bytes", "state_bytes"], receives: false, holds: [] },
-  status: { reads: true, durations: [], fields: ["link", "cursor", "digest", "keys", "state_bytes", "outbox", "counters"], receives: false, holds: [] },
-  refused_list: { reads: true, durations: [], fields: ["writes"], receives: false, holds: [] },
-  refused_dismiss: { reads: true, durations: [], fields: ["writes"], receives: false, holds: [] },
-  refused_resend: { reads: false, durations: [], fields: ["writes"], receives: false, holds: [] },
-  refused_keep: { reads: true, durations: [], fields: ["writes"], receives: false, holds: [] },
-  stop_waiting: { reads: true, durations: [], fields: ["stopped"], receives: false, holds: [] },
-  coordinator_status: { reads: true, durations: [], fields: ["endpoint", "version", "epoch", "writable", "uptime_ms", "counters", "level", "swarms"], receives: false, holds: [] },
-  health: { reads: true, durations: [], fields: ["status", "checks"], receives: false, holds: [] },
-  agent_list: { reads: true, durations: [], fields: ["swarm", "cursor", "agents"], receives: false, holds: [] },
-  resend_lost: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  compact: { reads: false, durations: ["timeout"], fields: ["swarm", "floor", "forgotten"], receives: false, holds: [] },
-  clear: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, holds: [] },
-  swarm_delete: { reads: false, durations: [], fields: ["swarm", "deleted_keys"], receives: false, holds: [] },
+  get: { reads: true, durations: ["timeout"], fields: ["cursor"], receives: true, queued: false, holds: [] },
+  list: { reads: true, durations: ["timeout"], fields: ["records", "cursor"], receives: true, queued: false, holds: [] },
+  changes: { reads: true, durations: [], fields: ["from", "to", "snapshot", "reset", "bytes", "changes"], receives: true, queued: false, holds: [] },
+  put: { reads: false, durations: ["expires", "ttl"], fields: ["code"], receives: true, queued: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": false, "flag": "ephemeral"}] },
+  patch: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  delete: { reads: false, durations: ["expires"], fields: ["code"], receives: true, queued: true, holds: [{"rejoin": "ends", "kind": "ephemeral_key", "event": "ephemeral_lost", "named_by": ["key"], "releases": true, "flag": "ephemeral"}] },
+  delete_prefix: { reads: false, durations: [], fields: ["level", "revision", "changed", "prefix", "deleted"], receives: true, queued: false, holds: [] },
+  setfield: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  rmfield: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  incr: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  reset: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  reserve: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  release: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  handover: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  reclaim: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  add: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  remove: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  max: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  min: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  once: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  on: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  off: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  insert: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  erase: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  append: { reads: false, durations: ["expires", "ttl"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  group: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: true, holds: [] },
+  log: { reads: true, durations: [], fields: ["oldest", "until", "more", "operations"], receives: false, queued: false, holds: [] },
+  diff: { reads: true, durations: [], fields: ["from", "to", "changes"], receives: false, queued: false, holds: [] },
+  restore: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  revert: { reads: false, durations: [], fields: ["dry_run", "reverted", "skipped"], receives: true, queued: false, holds: [] },
+  purge: { reads: false, durations: ["timeout"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  export: { reads: true, durations: [], fields: ["records", "more"], receives: false, queued: false, holds: [] },
+  import: { reads: false, durations: [], fields: ["imported"], receives: true, queued: false, holds: [] },
+  offer: { reads: false, durations: [], fields: ["key"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "offer", "event": "offer_settled", "named_by": ["key"], "releases": false}] },
+  withdraw: { reads: false, durations: [], fields: ["key"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "offer", "event": "offer_settled", "named_by": ["key"], "releases": true}] },
+  sync: { reads: false, durations: ["timeout"], fields: ["outcome", "round", "revision", "expected", "answered", "missing", "late", "elapsed_ms", "keys"], receives: false, queued: false, holds: [] },
+  schedule_add: { reads: false, durations: ["every"], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  schedule_list: { reads: true, durations: [], fields: ["schedules"], receives: false, queued: false, holds: [] },
+  schedule_remove: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  schedule_pause: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  schedule_resume: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  schedule_run: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
+  claim_renew: { reads: false, durations: ["ttl"], fields: ["pattern"], receives: false, queued: false, holds: [] },
+  claim_release: { reads: false, durations: [], fields: ["pattern"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
+  claim_handover: { reads: false, durations: ["ttl"], fields: ["pattern"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
+  claim_list: { reads: true, durations: [], fields: ["claims"], receives: false, queued: false, holds: [] },
+  guard_check: { reads: true, durations: [], fields: ["blocked"], receives: false, queued: false, holds: [] },
+  task_add: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt", "fence"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
+  task_done: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: true, queued: true, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
+  task_fail: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
+  task_wait: { reads: true, durations: ["wait"], fields: ["tasks", "all_done"], receives: false, queued: false, holds: [] },
+  task_list: { reads: true, durations: [], fields: ["tasks"], receives: false, queued: false, holds: [] },
+  task_show: { reads: true, durations: [], fields: ["id", "version", "title", "retries", "backoff_ms", "by", "added_at", "added", "state"], receives: false, queued: false, holds: [] },
+  task_retry: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_retry_all: { reads: false, durations: [], fields: ["retried"], receives: false, queued: false, holds: [] },
+  task_change: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_pause: { reads: false, durations: ["duration"], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  task_resume: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  task_limit: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  task_workers: { reads: true, durations: [], fields: ["workers"], receives: false, queued: false, holds: [] },
+  task_groups: { reads: true, durations: [], fields: ["groups"], receives: false, queued: false, holds: [] },
+  task_cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_cancel_all: { reads: false, durations: [], fields: ["cancelled"], receives: false, queued: false, holds: [] },
+  task_spawn: { reads: false, durations: ["backoff", "deadline", "expires"], fields: ["level", "revision", "changed", "id", "task_id"], receives: false, queued: true, holds: [] },
+  task_charge: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_budget: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_set_step: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  task_tree: { reads: true, durations: [], fields: ["tasks"], receives: false, queued: false, holds: [] },
+  message_send: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed", "message_id"], receives: false, queued: true, holds: [] },
+  message_receive: { reads: true, durations: ["wait"], fields: ["messages", "more", "unread"], receives: false, queued: false, holds: [] },
+  message_ack: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  inbox: { reads: true, durations: [], fields: ["unread", "awaited_votes"], receives: false, queued: false, holds: [] },
+  agent_describe: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  agent_forget: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  propose: { reads: false, durations: ["open_for"], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  vote: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: true, holds: [] },
+  proposal_list: { reads: true, durations: [], fields: ["proposals"], receives: false, queued: false, holds: [] },
+  proposal_show: { reads: true, durations: [], fields: ["id", "version", "title", "state", "by", "opened_at", "timeout_ms", "electorate", "changes"], receives: false, queued: false, holds: [] },
+  cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"], receives: false, queued: true, holds: [] },
+  presence_set: { reads: false, durations: ["ttl", "trail", "predicted_for"], fields: ["updated", "coalesced"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "entity", "event": "entity_lost", "named_by": ["entity", "entities"], "releases": false}] },
+  presence_remove: { reads: false, durations: [], fields: ["removed"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "entity", "event": "entity_lost", "named_by": ["entity", "entities"], "releases": true}] },
+  presence_near: { reads: true, durations: ["max_age", "time_resolution"], fields: [], receives: false, queued: false, holds: [] },
+  presence_trail: { reads: true, durations: ["max_age"], fields: ["points"], receives: false, queued: false, holds: [] },
+  presence_watch: { reads: true, durations: ["max_age", "time_resolution", "max_staleness", "batch", "ttl"], fields: ["watch"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "area_watch", "event": "watch_ended", "named_by": ["watch"], "releases": false}] },
+  presence_unwatch: { reads: true, durations: [], fields: ["watch"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "area_watch", "event": "watch_ended", "named_by": ["watch"], "releases": true}] },
+  presence_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": false}] },
+  presence_release: { reads: false, durations: [], fields: ["pattern"], receives: false, queued: false, holds: [{"rejoin": "ends", "kind": "claim", "event": "claim_lost", "named_by": ["pattern", "task_id"], "releases": true}] },
+  realtime_set: { reads: false, durations: ["predicted_for"], fields: ["version", "server_tick", "clock", "compensation"], receives: false, queued: false, holds: [] },
+  realtime_remove: { reads: false, durations: [], fields: ["version", "server_tick", "clock", "compensation"], receives: false, queued: false, holds: [] },
+  realtime_input: { reads: false, durations: [], fields: ["version", "server_tick", "clock", "compensation"], receives: false, queued: false, holds: [] },
+  realtime_resolve: { reads: false, durations: [], fields: ["version", "server_tick", "clock", "compensation"], receives: false, queued: false, holds: [] },
+  realtime_snapshot: { reads: true, durations: [], fields: ["server_tick", "authority", "entities", "conflicts"], receives: false, queued: false, holds: [] },
+  realtime_watch: { reads: true, durations: [], fields: ["ok"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "realtime_watch", "event": "realtime", "named_by": ["category"], "releases": false}] },
+  realtime_view: { reads: true, durations: [], fields: ["view_tick", "connected", "predicted", "interpolated"], receives: false, queued: false, holds: [] },
+  realtime_unwatch: { reads: true, durations: [], fields: ["ok"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "realtime_watch", "event": "realtime", "named_by": ["category"], "releases": true}] },
+  conflict_list: { reads: true, durations: [], fields: ["conflicts"], receives: false, queued: false, holds: [] },
+  conflict_show: { reads: true, durations: [], fields: ["conflict", "key", "kind", "parked_at", "state", "sides"], receives: false, queued: false, holds: [] },
+  conflict_resolve: { reads: false, durations: [], fields: ["level", "revision", "changed", "key", "conflict"], receives: true, queued: false, holds: [] },
+  receipt_list: { reads: true, durations: [], fields: ["receipts"], receives: false, queued: false, holds: [] },
+  swarm_summary: { reads: true, durations: [], fields: ["swarm", "uptime_ms", "revision", "keys", "agents", "max_lag"], receives: false, queued: false, holds: [] },
+  why: { reads: true, durations: ["min_age"], fields: ["findings", "omitted", "short_waits"], receives: false, queued: false, holds: [] },
+  agent_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  agent_show: { reads: true, durations: [], fields: ["agent", "connected", "claims", "claim_count"], receives: false, queued: false, holds: [] },
+  agent_history: { reads: true, durations: [], fields: ["writer", "items"], receives: false, queued: false, holds: [] },
+  conflict_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  task_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  task_counts: { reads: true, durations: [], fields: ["waits", "ready", "held", "later", "dead"], receives: false, queued: false, holds: [] },
+  task_links: { reads: true, durations: [], fields: ["stage", "after", "dependents", "dependent_count", "tree_open"], receives: false, queued: false, holds: [] },
+  task_attempts: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  claim_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  proposal_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  round_list: { reads: true, durations: [], fields: ["rounds"], receives: false, queued: false, holds: [] },
+  round_show: { reads: true, durations: [], fields: ["round", "outcome", "ended_ms", "elapsed_ms", "expected", "answered", "key_count", "scheduled", "dry_run", "missing", "keys"], receives: false, queued: false, holds: [] },
+  presence_spaces: { reads: true, durations: [], fields: ["spaces"], receives: false, queued: false, holds: [] },
+  key_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  key_history: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  tree_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  node_page: { reads: true, durations: [], fields: ["path", "items"], receives: false, queued: false, holds: [] },
+  receipt_page: { reads: true, durations: [], fields: ["items"], receives: false, queued: false, holds: [] },
+  receipt_show: { reads: true, durations: [], fields: ["key", "number", "at", "version", "rule", "decided_at", "inputs", "output", "hash", "previous"], receives: false, queued: false, holds: [] },
+  subscribe: { reads: true, durations: ["max_staleness", "batch", "ttl"], fields: ["subscriptions"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "subscription", "event": "subscription_expired", "named_by": ["name", "pattern", "patterns"], "releases": false}] },
+  unsubscribe: { reads: true, durations: [], fields: ["subscriptions"], receives: false, queued: false, holds: [{"rejoin": "restored", "kind": "subscription", "event": "subscription_expired", "named_by": ["name", "pattern", "patterns"], "releases": true}] },
+  subscriptions: { reads: true, durations: [], fields: ["subscriptions"], receives: false, queued: false, holds: [] },
+  tree_show: { reads: true, durations: [], fields: ["tree", "nodes"], receives: true, queued: false, holds: [] },
+  node_get: { reads: true, durations: [], fields: ["tree", "node", "parent", "content", "metadata", "deleted", "has_embedding"], receives: true, queued: false, holds: [] },
+  tree_similar: { reads: true, durations: [], fields: ["tree", "nodes"], receives: true, queued: false, holds: [] },
+  tree_list: { reads: true, durations: [], fields: ["trees"], receives: false, queued: false, holds: [] },
+  node_create: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  node_update: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  node_move: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  node_metadata: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  node_delete: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  node_undelete: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  node_embed: { reads: false, durations: ["expires"], fields: ["level", "revision", "changed"], receives: true, queued: false, holds: [] },
+  delta: { reads: true, durations: [], fields: ["from", "to", "snapshot", "changes", "bytes", "state_bytes"], receives: false, queued: false, holds: [] },
+  status: { reads: true, durations: [], fields: ["link", "cursor", "digest", "keys", "state_bytes", "outbox", "counters"], receives: false, queued: false, holds: [] },
+  refused_list: { reads: true, durations: [], fields: ["writes"], receives: false, queued: false, holds: [] },
+  refused_dismiss: { reads: true, durations: [], fields: ["writes"], receives: false, queued: false, holds: [] },
+  refused_resend: { reads: false, durations: [], fields: ["writes"], receives: false, queued: false, holds: [] },
+  refused_keep: { reads: true, durations: [], fields: ["writes"], receives: false, queued: false, holds: [] },
+  stop_waiting: { reads: true, durations: [], fields: ["stopped"], receives: false, queued: false, holds: [] },
+  coordinator_status: { reads: true, durations: [], fields: ["endpoint", "version", "epoch", "writable", "uptime_ms", "counters", "level", "swarms"], receives: false, queued: false, holds: [] },
+  health: { reads: true, durations: [], fields: ["status", "checks"], receives: false, queued: false, holds: [] },
+  agent_list: { reads: true, durations: [], fields: ["swarm", "cursor", "agents"], receives: false, queued: false, holds: [] },
+  resend_lost: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: false, holds: [] },
+  compact: { reads: false, durations: ["timeout"], fields: ["swarm", "floor", "forgotten"], receives: false, queued: false, holds: [] },
+  clear: { reads: false, durations: [], fields: ["level", "revision", "changed"], receives: false, queued: false, holds: [] },
+  swarm_delete: { reads: false, durations: [], fields: ["swarm", "deleted_keys"], receives: false, queued: false, holds: [] },
 };
 
 /** Cancels a call. A write that has been sent may still take effect. */
 export type CallOptions = { signal?: AbortSignal };
+
+/** Resolves when the write is settled. With `storage`, it waits for that however long it takes. */
+export type Write<Reply> = Promise<Reply> & {
+  /** Resolves when the write is in the agent's `storage`, or else when it is settled. */
+  readonly stored: Promise<void>;
+};
 
 type Options<Name extends OperationName, Positional extends string = never> =
   Omit<Arguments[Name], Positional> & CallOptions;
@@ -191,6 +199,11 @@ export abstract class Operations {
     name: Name,
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]>;
+
+  protected abstract write<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Write<Replies[Name]>;
 
   /** Read a value. */
   getRecord(
@@ -221,8 +234,8 @@ export abstract class Operations {
     key: Arguments["put"]["key"],
     value: Input,
     options?: Options<"put", "key" | "value">,
-  ): Promise<Replies["put"]> {
-    return this.call("put", { ...options, key, value });
+  ): Write<Replies["put"]> {
+    return this.write("put", { ...options, key, value });
   }
 
   /** Change part of a JSON document. */
@@ -230,16 +243,16 @@ export abstract class Operations {
     key: Arguments["patch"]["key"],
     patch: Arguments["patch"]["patch"],
     options?: Options<"patch", "key" | "patch">,
-  ): Promise<Replies["patch"]> {
-    return this.call("patch", { ...options, key, patch });
+  ): Write<Replies["patch"]> {
+    return this.write("patch", { ...options, key, patch });
   }
 
   /** Delete a key. */
   delete(
     key: Arguments["delete"]["key"],
     options?: Options<"delete", "key">,
-  ): Promise<Replies["delete"]> {
-    return this.call("delete", { ...options, key });
+  ): Write<Replies["delete"]> {
+    return this.write("delete", { ...options, key });
   }
 
   /** Delete the stored keys with a prefix, in commits of up to 256 keys. */
@@ -256,8 +269,8 @@ export abstract class Operations {
     field: Arguments["setfield"]["field"],
     value: Input,
     options?: Options<"setfield", "key" | "field" | "value">,
-  ): Promise<Replies["setfield"]> {
-    return this.call("setfield", { ...options, key, field, value });
+  ): Write<Replies["setfield"]> {
+    return this.write("setfield", { ...options, key, field, value });
   }
 
   /** Remove a field of a map. */
@@ -265,8 +278,8 @@ export abstract class Operations {
     key: Arguments["rmfield"]["key"],
     field: Arguments["rmfield"]["field"],
     options?: Options<"rmfield", "key" | "field">,
-  ): Promise<Replies["rmfield"]> {
-    return this.call("rmfield", { ...options, key, field });
+  ): Write<Replies["rmfield"]> {
+    return this.write("rmfield", { ...options, key, field });
   }
 
   /** Add to a counter. */
@@ -274,16 +287,16 @@ export abstract class Operations {
     key: Arguments["incr"]["key"],
     amount?: Arguments["incr"]["amount"],
     options?: Options<"incr", "key" | "amount">,
-  ): Promise<Replies["incr"]> {
-    return this.call("incr", { ...options, key, amount });
+  ): Write<Replies["incr"]> {
+    return this.write("incr", { ...options, key, amount });
   }
 
   /** Reset a resettable counter, keeping concurrent increments. */
   reset(
     key: Arguments["reset"]["key"],
     options?: Options<"reset", "key">,
-  ): Promise<Replies["reset"]> {
-    return this.call("reset", { ...options, key });
+  ): Write<Replies["reset"]> {
+    return this.write("reset", { ...options, key });
   }
 
   /** Reserve units of a bounded counter for this agent. */
@@ -291,8 +304,8 @@ export abstract class Operations {
     key: Arguments["reserve"]["key"],
     amount: Arguments["reserve"]["amount"],
     options?: Options<"reserve", "key" | "amount">,
-  ): Promise<Replies["reserve"]> {
-    return this.call("reserve", { ...options, key, amount });
+  ): Write<Replies["reserve"]> {
+    return this.write("reserve", { ...options, key, amount });
   }
 
   /** Return reserved units to a bounded counter. */
@@ -300,8 +313,8 @@ export abstract class Operations {
     key: Arguments["release"]["key"],
     amount: Arguments["release"]["amount"],
     options?: Options<"release", "key" | "amount">,
-  ): Promise<Replies["release"]> {
-    return this.call("release", { ...options, key, amount });
+  ): Write<Replies["release"]> {
+    return this.write("release", { ...options, key, amount });
   }
 
   /** Transfer reserved units to another agent. */
@@ -310,8 +323,8 @@ export abstract class Operations {
     amount: Arguments["handover"]["amount"],
     to: Arguments["handover"]["to"],
     options?: Options<"handover", "key" | "amount" | "to">,
-  ): Promise<Replies["handover"]> {
-    return this.call("handover", { ...options, key, amount, to });
+  ): Write<Replies["handover"]> {
+    return this.write("handover", { ...options, key, amount, to });
   }
 
   /** Free the units that another agent has reserved in a bounded counter. */
@@ -320,8 +333,8 @@ export abstract class Operations {
     amount: Arguments["reclaim"]["amount"],
     from: Arguments["reclaim"]["from"],
     options?: Options<"reclaim", "key" | "amount" | "from">,
-  ): Promise<Replies["reclaim"]> {
-    return this.call("reclaim", { ...options, key, amount, from });
+  ): Write<Replies["reclaim"]> {
+    return this.write("reclaim", { ...options, key, amount, from });
   }
 
   /** Add elements to a set. */
@@ -329,8 +342,8 @@ export abstract class Operations {
     key: Arguments["add"]["key"],
     elements: Arguments["add"]["elements"],
     options?: Options<"add", "key" | "elements">,
-  ): Promise<Replies["add"]> {
-    return this.call("add", { ...options, key, elements });
+  ): Write<Replies["add"]> {
+    return this.write("add", { ...options, key, elements });
   }
 
   /** Remove elements from a set. */
@@ -338,8 +351,8 @@ export abstract class Operations {
     key: Arguments["remove"]["key"],
     elements: Arguments["remove"]["elements"],
     options?: Options<"remove", "key" | "elements">,
-  ): Promise<Replies["remove"]> {
-    return this.call("remove", { ...options, key, elements });
+  ): Write<Replies["remove"]> {
+    return this.write("remove", { ...options, key, elements });
   }
 
   /** Keep the highest value written. */
@@ -347,8 +360,8 @@ export abstract class Operations {
     key: Arguments["max"]["key"],
     value: Input,
     options?: Options<"max", "key" | "value">,
-  ): Promise<Replies["max"]> {
-    return this.call("max", { ...options, key, value });
+  ): Write<Replies["max"]> {
+    return this.write("max", { ...options, key, value });
   }
 
   /** Keep the lowest value written. */
@@ -356,32 +369,32 @@ export abstract class Operations {
     key: Arguments["min"]["key"],
     value: Input,
     options?: Options<"min", "key" | "value">,
-  ): Promise<Replies["min"]> {
-    return this.call("min", { ...options, key, value });
+  ): Write<Replies["min"]> {
+    return this.write("min", { ...options, key, value });
   }
 
   /** Set a flag permanently. */
   once(
     key: Arguments["once"]["key"],
     options?: Options<"once", "key">,
-  ): Promise<Replies["once"]> {
-    return this.call("once", { ...options, key });
+  ): Write<Replies["once"]> {
+    return this.write("once", { ...options, key });
   }
 
   /** Turn a flag on. */
   on(
     key: Arguments["on"]["key"],
     options?: Options<"on", "key">,
-  ): Promise<Replies["on"]> {
-    return this.call("on", { ...options, key });
+  ): Write<Replies["on"]> {
+    return this.write("on", { ...options, key });
   }
 
   /** Turn a flag off. */
   off(
     key: Arguments["off"]["key"],
     options?: Options<"off", "key">,
-  ): Promise<Replies["off"]> {
-    return this.call("off", { ...options, key });
+  ): Write<Replies["off"]> {
+    return this.write("off", { ...options, key });
   }
 
   /** Insert into a text or a list. */
@@ -389,8 +402,8 @@ export abstract class Operations {
     key: Arguments["insert"]["key"],
     at: Arguments["insert"]["at"],
     options?: Options<"insert", "key" | "at">,
-  ): Promise<Replies["insert"]> {
-    return this.call("insert", { ...options, key, at });
+  ): Write<Replies["insert"]> {
+    return this.write("insert", { ...options, key, at });
   }
 
   /** Erase part of a text or a list. */
@@ -398,24 +411,24 @@ export abstract class Operations {
     key: Arguments["erase"]["key"],
     at: Arguments["erase"]["at"],
     options?: Options<"erase", "key" | "at">,
-  ): Promise<Replies["erase"]> {
-    return this.call("erase", { ...options, key, at });
+  ): Write<Replies["erase"]> {
+    return this.write("erase", { ...options, key, at });
   }
 
   /** Append to a text or a list. */
   append(
     key: Arguments["append"]["key"],
     options?: Options<"append", "key">,
-  ): Promise<Replies["append"]> {
-    return this.call("append", { ...options, key });
+  ): Write<Replies["append"]> {
+    return this.write("append", { ...options, key });
   }
 
   /** Commit several writes atomically. */
   group(
     entries: Arguments["group"]["entries"],
     options?: Options<"group", "entries">,
-  ): Promise<Replies["group"]> {
-    return this.call("group", { ...options, entries });
+  ): Write<Replies["group"]> {
+    return this.write("group", { ...options, entries });
   }
 
   /** List past operations, oldest first. */
@@ -504,8 +517,8 @@ export abstract class Operations {
   scheduleAdd(
     name: Arguments["schedule_add"]["name"],
     options?: Options<"schedule_add", "name">,
-  ): Promise<Replies["schedule_add"]> {
-    return this.call("schedule_add", { ...options, name });
+  ): Write<Replies["schedule_add"]> {
+    return this.write("schedule_add", { ...options, name });
   }
 
   /** List scheduled rounds and tasks with their last result and next run. */
@@ -519,32 +532,32 @@ export abstract class Operations {
   scheduleRemove(
     name: Arguments["schedule_remove"]["name"],
     options?: Options<"schedule_remove", "name">,
-  ): Promise<Replies["schedule_remove"]> {
-    return this.call("schedule_remove", { ...options, name });
+  ): Write<Replies["schedule_remove"]> {
+    return this.write("schedule_remove", { ...options, name });
   }
 
   /** Skip a schedule's due times until it is resumed. */
   schedulePause(
     name: Arguments["schedule_pause"]["name"],
     options?: Options<"schedule_pause", "name">,
-  ): Promise<Replies["schedule_pause"]> {
-    return this.call("schedule_pause", { ...options, name });
+  ): Write<Replies["schedule_pause"]> {
+    return this.write("schedule_pause", { ...options, name });
   }
 
   /** Resume a paused schedule. */
   scheduleResume(
     name: Arguments["schedule_resume"]["name"],
     options?: Options<"schedule_resume", "name">,
-  ): Promise<Replies["schedule_resume"]> {
-    return this.call("schedule_resume", { ...options, name });
+  ): Write<Replies["schedule_resume"]> {
+    return this.write("schedule_resume", { ...options, name });
   }
 
   /** Run a schedule once now, besides its due times. */
   scheduleRun(
     name: Arguments["schedule_run"]["name"],
     options?: Options<"schedule_run", "name">,
-  ): Promise<Replies["schedule_run"]> {
-    return this.call("schedule_run", { ...options, name });
+  ): Write<Replies["schedule_run"]> {
+    return this.write("schedule_run", { ...options, name });
   }
 
   /** Claim exclusive write access to keys or files. */
@@ -600,8 +613,8 @@ export abstract class Operations {
   taskAdd(
     title?: Arguments["task_add"]["title"],
     options?: Options<"task_add", "title">,
-  ): Promise<Replies["task_add"]> {
-    return this.call("task_add", { ...options, title });
+  ): Write<Replies["task_add"]> {
+    return this.write("task_add", { ...options, title });
   }
 
   /** Claim the next ready task. */
@@ -615,16 +628,16 @@ export abstract class Operations {
   taskDone(
     taskId: Arguments["task_done"]["task_id"],
     options?: Options<"task_done", "task_id">,
-  ): Promise<Replies["task_done"]> {
-    return this.call("task_done", { ...options, task_id: taskId });
+  ): Write<Replies["task_done"]> {
+    return this.write("task_done", { ...options, task_id: taskId });
   }
 
   /** Report a failed attempt. */
   taskFail(
     taskId: Arguments["task_fail"]["task_id"],
     options?: Options<"task_fail", "task_id">,
-  ): Promise<Replies["task_fail"]> {
-    return this.call("task_fail", { ...options, task_id: taskId });
+  ): Write<Replies["task_fail"]> {
+    return this.write("task_fail", { ...options, task_id: taskId });
   }
 
   /** Wait until tasks have ended, and get their results. */
@@ -654,8 +667,8 @@ export abstract class Operations {
   taskRetry(
     taskId: Arguments["task_retry"]["task_id"],
     options?: Options<"task_retry", "task_id">,
-  ): Promise<Replies["task_retry"]> {
-    return this.call("task_retry", { ...options, task_id: taskId });
+  ): Write<Replies["task_retry"]> {
+    return this.write("task_retry", { ...options, task_id: taskId });
   }
 
   /** Put all dead tasks that match the filters back in the queue. */
@@ -669,32 +682,32 @@ export abstract class Operations {
   taskChange(
     taskId: Arguments["task_change"]["task_id"],
     options?: Options<"task_change", "task_id">,
-  ): Promise<Replies["task_change"]> {
-    return this.call("task_change", { ...options, task_id: taskId });
+  ): Write<Replies["task_change"]> {
+    return this.write("task_change", { ...options, task_id: taskId });
   }
 
   /** Start no more tasks of a group until it is resumed. */
   taskPause(
     group: Arguments["task_pause"]["group"],
     options?: Options<"task_pause", "group">,
-  ): Promise<Replies["task_pause"]> {
-    return this.call("task_pause", { ...options, group });
+  ): Write<Replies["task_pause"]> {
+    return this.write("task_pause", { ...options, group });
   }
 
   /** Resume a paused group. */
   taskResume(
     group: Arguments["task_resume"]["group"],
     options?: Options<"task_resume", "group">,
-  ): Promise<Replies["task_resume"]> {
-    return this.call("task_resume", { ...options, group });
+  ): Write<Replies["task_resume"]> {
+    return this.write("task_resume", { ...options, group });
   }
 
   /** Set a group's limits, in place of those that its tasks state. */
   taskLimit(
     group: Arguments["task_limit"]["group"],
     options?: Options<"task_limit", "group">,
-  ): Promise<Replies["task_limit"]> {
-    return this.call("task_limit", { ...options, group });
+  ): Write<Replies["task_limit"]> {
+    return this.write("task_limit", { ...options, group });
   }
 
   /** List the workers, with what each can do, holds and waits for. */
@@ -715,8 +728,8 @@ export abstract class Operations {
   taskCancel(
     taskId: Arguments["task_cancel"]["task_id"],
     options?: Options<"task_cancel", "task_id">,
-  ): Promise<Replies["task_cancel"]> {
-    return this.call("task_cancel", { ...options, task_id: taskId });
+  ): Write<Replies["task_cancel"]> {
+    return this.write("task_cancel", { ...options, task_id: taskId });
   }
 
   /** Cancel all open and dead tasks that match the filters. */
@@ -732,8 +745,8 @@ export abstract class Operations {
     title: Arguments["task_spawn"]["title"],
     name: Arguments["task_spawn"]["name"],
     options?: Options<"task_spawn", "parent" | "title" | "name">,
-  ): Promise<Replies["task_spawn"]> {
-    return this.call("task_spawn", { ...options, parent, title, name });
+  ): Write<Replies["task_spawn"]> {
+    return this.write("task_spawn", { ...options, parent, title, name });
   }
 
   /** Add to what a task has spent. */
@@ -741,8 +754,8 @@ export abstract class Operations {
     taskId: Arguments["task_charge"]["task_id"],
     amount: Arguments["task_charge"]["amount"],
     options?: Options<"task_charge", "task_id" | "amount">,
-  ): Promise<Replies["task_charge"]> {
-    return this.call("task_charge", { ...options, task_id: taskId, amount });
+  ): Write<Replies["task_charge"]> {
+    return this.write("task_charge", { ...options, task_id: taskId, amount });
   }
 
   /** Set the budget of a task and its descendants. */
@@ -750,8 +763,8 @@ export abstract class Operations {
     taskId: Arguments["task_budget"]["task_id"],
     amount: Arguments["task_budget"]["amount"],
     options?: Options<"task_budget", "task_id" | "amount">,
-  ): Promise<Replies["task_budget"]> {
-    return this.call("task_budget", { ...options, task_id: taskId, amount });
+  ): Write<Replies["task_budget"]> {
+    return this.write("task_budget", { ...options, task_id: taskId, amount });
   }
 
   /** Store the result of a task's step, or forget the step. */
@@ -759,8 +772,8 @@ export abstract class Operations {
     taskId: Arguments["task_set_step"]["task_id"],
     name: Arguments["task_set_step"]["name"],
     options?: Options<"task_set_step", "task_id" | "name">,
-  ): Promise<Replies["task_set_step"]> {
-    return this.call("task_set_step", { ...options, task_id: taskId, name });
+  ): Write<Replies["task_set_step"]> {
+    return this.write("task_set_step", { ...options, task_id: taskId, name });
   }
 
   /** Show a task and its descendants, with their attempts and costs. */
@@ -776,8 +789,8 @@ export abstract class Operations {
     to: Arguments["message_send"]["to"],
     body: Arguments["message_send"]["body"],
     options?: Options<"message_send", "to" | "body">,
-  ): Promise<Replies["message_send"]> {
-    return this.call("message_send", { ...options, to, body });
+  ): Write<Replies["message_send"]> {
+    return this.write("message_send", { ...options, to, body });
   }
 
   /** Get the oldest unacknowledged messages. */
@@ -791,8 +804,8 @@ export abstract class Operations {
   messageAck(
     messageId: Arguments["message_ack"]["message_id"],
     options?: Options<"message_ack", "message_id">,
-  ): Promise<Replies["message_ack"]> {
-    return this.call("message_ack", { ...options, message_id: messageId });
+  ): Write<Replies["message_ack"]> {
+    return this.write("message_ack", { ...options, message_id: messageId });
   }
 
   /** Count unacknowledged messages, and list the proposals that await your vote. */
@@ -805,24 +818,24 @@ export abstract class Operations {
   /** Tell others your role, capabilities or status. */
   agentDescribe(
     options?: Options<"agent_describe">,
-  ): Promise<Replies["agent_describe"]> {
-    return this.call("agent_describe", { ...options });
+  ): Write<Replies["agent_describe"]> {
+    return this.write("agent_describe", { ...options });
   }
 
   /** Delete the profile and mailbox of an agent and its instances. */
   agentForget(
     agent: Arguments["agent_forget"]["agent"],
     options?: Options<"agent_forget", "agent">,
-  ): Promise<Replies["agent_forget"]> {
-    return this.call("agent_forget", { ...options, agent });
+  ): Write<Replies["agent_forget"]> {
+    return this.write("agent_forget", { ...options, agent });
   }
 
   /** Put a proposal to a vote. */
   propose(
     title?: Arguments["propose"]["title"],
     options?: Options<"propose", "title">,
-  ): Promise<Replies["propose"]> {
-    return this.call("propose", { ...options, title });
+  ): Write<Replies["propose"]> {
+    return this.write("propose", { ...options, title });
   }
 
   /** Vote on a proposal. */
@@ -830,8 +843,8 @@ export abstract class Operations {
     proposalId: Arguments["vote"]["proposal_id"],
     vote: Arguments["vote"]["vote"],
     options?: Options<"vote", "proposal_id" | "vote">,
-  ): Promise<Replies["vote"]> {
-    return this.call("vote", { ...options, proposal_id: proposalId, vote });
+  ): Write<Replies["vote"]> {
+    return this.write("vote", { ...options, proposal_id: proposalId, vote });
   }
 
   /** List open proposals. */
@@ -853,8 +866,8 @@ export abstract class Operations {
   cancel(
     proposalId: Arguments["cancel"]["proposal_id"],
     options?: Options<"cancel", "proposal_id">,
-  ): Promise<Replies["cancel"]> {
-    return this.call("cancel", { ...options, proposal_id: proposalId });
+  ): Write<Replies["cancel"]> {
+    return this.write("cancel", { ...options, proposal_id: proposalId });
   }
 
   /** Create, move or change an entity. */

@@ -2934,6 +2934,22 @@ export type MemberStreamEvent = {
   data: StateRequestEvent;
 };
 
+/** What a client needs to continue with an outbox */
+export type OutboxReply = {
+  /** The unconfirmed ones, if the coordinator knows the outbox */
+  outcomes?: OutboxOutcome[];
+  /** The highest number that the outbox has confirmed */
+  confirmed?: number;
+  /** Up to this number, a write without an outcome may have applied */
+  forgotten?: number;
+  /** The same holds for writes that are older than this */
+  complete_for_ms?: number;
+  /** The swarm's epochs, ending with the current one */
+  history: EpochRange[];
+  /** From `waggle agent resend` */
+  resend: ResendRange[];
+};
+
 /** A record, the map fields at a path, or the records of several keys */
 export type GetReply = {
   /** Key name */
@@ -5024,6 +5040,64 @@ export type StateRequestEvent = {
   keys: string[];
   /** Time left to answer */
   deadline_millis: number;
+};
+
+/** What became of a numbered write */
+export type OutboxOutcome = {
+  /** Its number in the outbox */
+  number: number;
+  /** Whether the write succeeded */
+  ok?: boolean;
+  /** Result code */
+  code?: Code;
+  /** How safely the commit is stored */
+  level?: Level;
+  /** Revision of the commit; if nothing changed, the latest revision */
+  revision?: number;
+  /** Whether the state changed */
+  changed?: boolean;
+  /** Detail of the result code */
+  reason?: string;
+  /** Explanation for people */
+  text?: string;
+  /** The key that was written, or that caused the refusal */
+  key?: string;
+  /** Kind of conflict; with `ok`, the write was merged with losses */
+  conflict?: string;
+  /** The current record of the conflicting key */
+  committed?: KeyRecord;
+  /** Id of the parked conflict, such as C12 */
+  parked?: string;
+  /** The value of a refused write, if its writer may have no other copy */
+  returned?: RegisterValue;
+  /** With `seq`, identifies the write across restarts (agent only) */
+  incarnation?: string;
+  /** Sequence number of the write (agent only) */
+  seq?: number;
+  /** The `incarnation` and `seq` of its `queued` event, if they have changed (agent only) */
+  queued_as?: WriteNumber;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
+};
+
+/** The revisions of an epoch that the swarm's history contains */
+export type EpochRange = {
+  /** The epoch */
+  epoch: string;
+  /** Where a restore made it begin, or 0 */
+  first: number;
+  /** Its last revision */
+  last: number;
+};
+
+/** Lost writes that an operator has asked for */
+export type ResendRange = {
+  /** Those after this revision */
+  after: number;
+  /** Up to this one */
+  through: number;
 };
 
 /** The type of a value */
