@@ -92,7 +92,12 @@ SwarmMark WriteRules::swarm_mark() const {
 
 // After its report, a cancellation or its deadline, work may clean up until another attempt starts.
 bool WriteRules::may_write_for(const TaskAttempt& attempt) const {
-  if (attempt.swarm && attempt.swarm != swarm_mark()) return true;
+  const auto had_mark = [&](const EpochEnd& earlier) {
+    return attempt.swarm == waggle::swarm_mark(ledger_.id(), earlier.epoch);
+  };
+  if (attempt.swarm && attempt.swarm != swarm_mark() &&
+      std::ranges::none_of(ledger_.state().row().lineage, had_mark))
+    return true;
   const Key key = task_key(attempt.task);
   if (const Claim* const claim = claims_.find(key.value())) return claim->token == attempt.token;
   const RecordPtr record = ledger_.find(key);

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { mock } from "node:test";
 
@@ -64,19 +63,15 @@ await scenario("a client learns at once that its round was interrupted", async (
 });
 
 await scenario("an agent reports the writes that a restore has lost, once", async (swarm) => {
-  const [file, store] = [`${swarm.directory}/saved`, `${swarm.directory}/store`];
   const ada = await swarm.agent();
   const losses = ada.events("writes_lost");
   const restore = async () => {
-    await swarm.kill();
-    rmSync(store, { recursive: true });
-    swarm.run("snapshot", "restore", file, "--store", store);
-    await swarm.serve();
+    await swarm.restoreSnapshot();
     const [{ writes }] = await take(losses, 1);
     return writes.map(({ revision }) => revision);
   };
   await ada.put("kept", 1);
-  swarm.run("snapshot", "save", file, "--store", store);
+  swarm.saveSnapshot();
   const first = await ada.put("job/a", 1);
   await swarm.restart();
   assert.equal(await ada.get("job/a"), 1);

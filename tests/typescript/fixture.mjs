@@ -14,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { Agent, Client } from "../../bindings/typescript/dist/index.js";
 
-const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
+export const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
 const PROGRAM = process.env.WAGGLE_PROGRAM;
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("WAGGLE_"));
 const env = Object.fromEntries(inherited);
@@ -35,6 +35,14 @@ export async function until(condition) {
     assert(Date.now() < deadline, `not in time: ${condition}`);
     await sleep(10);
   }
+}
+
+/** Returns a function that draws an integer below its argument. */
+export function seeded(seed) {
+  return (limit) => {
+    seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
+    return Math.floor((seed / 2 ** 32) * limit);
+  };
 }
 
 export function aborted(signal) {
@@ -103,7 +111,8 @@ export class Swarm {
     this.server = spawn(PROGRAM, args, { env, stdio: ["ignore", "pipe", "ignore"] });
     this.exited = once(this.server, "exit");
     const { value } = await createInterface(this.server.stdout)[Symbol.asyncIterator]().next();
-    this.directUrl = JSON.parse(value ?? assert.fail(`waggle ${args.join(" ")} failed`)).http;
+    const ready = JSON.parse(value ?? assert.fail(`waggle ${args.join(" ")} failed`));
+    [this.directUrl, this.endpoint] = [ready.http, ready.endpoint];
   }
 
   async kill() {
@@ -115,6 +124,24 @@ export class Swarm {
 
   async restart() {
     await this.kill();
+    await this.serve();
+  }
+
+  saveSnapshot() {
+    this.run(
+      "snapshot",
+      "save",
+      join(this.directory, "saved"),
+      "--store",
+      join(this.directory, "store"),
+    );
+  }
+
+  async restoreSnapshot() {
+    const store = join(this.directory, "store");
+    await this.kill();
+    rmSync(store, { recursive: true });
+    this.run("snapshot", "restore", join(this.directory, "saved"), "--store", store);
     await this.serve();
   }
 
@@ -246,9 +273,9 @@ function takeFor(operations, actions) {
   return action;
 }
 
-/** `flags` returns further options for `waggle serve`. */
-export function scenario(name, body, flags = () => []) {
-  return test(name, { timeout: 2 * PATIENCE }, async (context) => {
+/** `flags` returns further options for `waggle serve`. `length` multiplies the time limit. */
+export function scenario(name, body, flags = () => [], length = 1) {
+  return test(name, { timeout: 2 * PATIENCE * length }, async (context) => {
     const swarm = new Swarm();
     context.after(() => swarm.close());
     await swarm.start(...flags(swarm));

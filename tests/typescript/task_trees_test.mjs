@@ -99,3 +99,13 @@ await scenario("replaced work writes only where it says so", async (swarm) => {
   await assert.rejects(handle.put("k", 1), waggle.Denied);
   await ada.put("after", 1);
 });
+
+await scenario("an attempt that a restore has undone cannot write", async (swarm) => {
+  const client = swarm.client();
+  await client.taskAdd("plan");
+  swarm.saveSnapshot();
+  const { fence: attempt } = await client.taskClaim();
+  await client.put("k", 1, { attempt });
+  await swarm.restoreSnapshot();
+  await assert.rejects(client.put("k", 2, { attempt }), { reason: "stale_token" });
+});
