@@ -42,6 +42,10 @@ Seeds seeds() {
 {"resume":[{"kind":"entity","names":["yard/van"],"state":"AAE="}]}
 {"op":"offer","key":"k","value":1,"resume":"AAE="}
 {"resumed":true})"},
+          {"outbox", R"({"seq":1}
+{"op":"patch","key":"k","patch":{"a":1},"outbox":{"id":"5f3a9c01d2e47b68","number":3,"confirmed":1,"after":2,"stored":true,"age_ms":9,"lost_at":"1f3a9c01d2e47b68@4","bases":[{"cursor":"1f3a9c01d2e47b68@2","counted":true,"document":{"a":0}}]}}
+{"op":"task_add","title":"t","outbox":{"id":"5f3a9c01d2e47b68","number":4,"bases":[]}}
+{"op":"group","entries":[{"op":"incr","key":"n"}],"outbox":{"id":"5f3a9c01d2e47b68","number":5,"bases":[{"absent":true,"unread":true}]}})"},
           {"origin", "HTTPS://App.Example:443/"},
           {"tokens", "# team\n" + gateway::http::token_hash("x") + " ada lab\r\n"}};
 }

@@ -62,10 +62,8 @@ await scenario(
     };
     await page.evaluate(connect, { url: swarm.url, timeout: PATIENCE });
     swarm.loseAnswerTo("incr", () => swarm.restart());
-    const outcome = await page.evaluate(() =>
-      window.agent.incr("visits").catch(({ name }) => name),
-    );
-    assert.deepEqual([outcome, await swarm.client().get("visits")], ["Timeout", 1]);
+    const outcome = await page.evaluate(() => window.agent.incr("visits").then(({ code }) => code));
+    assert.deepEqual([outcome, await swarm.client().get("visits")], ["committed", 1]);
     await page.close();
   },
   flags,

@@ -151,4 +151,22 @@ await scenario(
   flags,
 );
 
+await scenario(
+  "a page asks before it leaves with a write that it cannot send",
+  async (swarm) => {
+    const page = await openTab(swarm);
+    await page.mouse.click(1, 1); // a browser asks only a user who has used the page
+    await swarm.kill();
+    await page.evaluate(() => void window.agent.put("draft", "kept"));
+    await until(() => page.evaluate(() => !window.agent.online));
+    const asked = page.waitForEvent("dialog");
+    await page.evaluate(() => void setTimeout(() => location.reload()));
+    await (await asked).dismiss();
+    await swarm.serve();
+    await stored(swarm, "draft", "kept");
+    await page.close();
+  },
+  flags,
+);
+
 await browser.close();

@@ -8,15 +8,7 @@ import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { editsBetween, moveIndex } from "../../bindings/typescript/dist/text_edits.js";
-import { scenario, until } from "./fixture.mjs";
-
-/** Returns a function that draws an integer below its argument. */
-function seeded(seed) {
-  return (limit) => {
-    seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
-    return Math.floor((seed / 2 ** 32) * limit);
-  };
-}
+import { scenario, seeded, until } from "./fixture.mjs";
 
 function applied(text, edits) {
   for (const edit of edits)
@@ -286,4 +278,18 @@ await scenario("a full swarm is reported, and takes the edits once it has room",
   await swarm.client().delete("padding");
   await text.saved();
   assert.equal(await swarm.client().get("notes"), "abc");
+});
+
+await scenario("a follower gets the edits of a text, and not the text", async (swarm) => {
+  const [writer, text] = [swarm.client(), "🐝 buzz ".repeat(10_000)];
+  await writer.append("notes", { text });
+  const { cursor } = await writer.getRecord("notes");
+  await writer.erase("notes", 2, { count: 5 });
+  await writer.insert("notes", 1, { text: "🌻" });
+  const { body } = await fetch(`${swarm.url}/v1/events?edits=true&since=${cursor}`);
+  let events = "";
+  for await (const part of body.pipeThrough(new TextDecoderStream()))
+    if ((events += part).includes('"consistent"')) break;
+  const { edits, value } = JSON.parse(/^data: (.*"edits".*)$/m.exec(events)[1]);
+  assert.deepEqual([edits, value], [[1, "🌻", 1, -5, 69_993], undefined]);
 });

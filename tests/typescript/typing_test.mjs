@@ -9,7 +9,7 @@ import { serveSite } from "./site.mjs";
 import { SlowLink } from "./slow_link.mjs";
 
 const example = await readFile(new URL("shared_text.html", import.meta.url), "utf8");
-const origin = await serveSite(example.replace("notes = await", "window.notes = notes = await"));
+const origin = await serveSite(example.replace(/(agent|notes) = await/g, "window.$1 = $&"));
 const flags = () => ["--http-allowed-origins", origin];
 const browser = await launchBrowser();
 
@@ -69,7 +69,7 @@ await scenario(
     for (const page of pages) assert.equal(await page.textContent("[role=alert]"), "");
 
     await type(bob, " bye", 0);
-    bob.on("dialog", (dialog) => dialog.accept());
+    await bob.evaluate(() => window.agent.waitStored());
     await bob.goto("about:blank");
     await until(async () => (await ada.inputValue("textarea")) === `${text} bye`);
     await ada.close();
@@ -119,7 +119,7 @@ await scenario(
 );
 
 await scenario(
-  "unsaved text is shown as such, and a reload asks first",
+  "unsaved text is shown as such",
   async (swarm) => {
     const page = await openExample(swarm, swarm.url);
     const showsStatus = (text) =>
@@ -127,9 +127,6 @@ await scenario(
     await swarm.kill();
     await type(page, "draft", 0);
     await showsStatus("offline, saving");
-    const asked = page.waitForEvent("dialog");
-    await page.evaluate(() => void setTimeout(() => location.reload()));
-    await (await asked).dismiss();
     await swarm.serve();
     await showsStatus("online");
     assert.equal(await swarm.client().get("notes"), "draft");

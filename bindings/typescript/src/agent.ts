@@ -26,13 +26,12 @@ import { MemberCalls } from "./member_calls.js";
 import { Membership, ownerOf, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
 import { Offline } from "./offline.js";
-import { Outbox } from "./outbox.js";
-import { runAtPageEnd } from "./page_end.js";
-import { entriesOf, type QueuedWrite } from "./queued_write.js";
-import { writesOf } from "./received_versions.js";
+import { OpenTexts, type TextsOwner } from "./open_texts.js";
+import { type Quota, runAtPageEnd } from "./page_end.js";
+import { entriesOf } from "./queued_write.js";
 import { PageNotes } from "./recovery.js";
 import type { RefusedWrite } from "./refused_writes.js";
-import { SharedText, type SharedTextOptions } from "./shared_text.js";
+import type { SharedText, SharedTextOptions } from "./shared_text.js";
 import { Supervisor } from "./supervisor.js";
 import { TaskBatches, type TaskLease, type TaskSource } from "./task_batches.js";
 import type { Request } from "./transport.js";
@@ -101,8 +100,6 @@ const OWN_REPORTS: Partial<Record<OperationName, Outcome>> = {
 
 const LOSSES = new Set(["entity_lost", "ephemeral_lost", "writes_lost", "refused"]);
 
-const TEXT_EDITS = new Set<unknown>(["insert", "erase", "append"]);
-
 export type WatchEvent = AgentEvent & {
   event: "enter" | "move" | "leave" | "watch_ready" | "watch_ended";
 };
@@ -119,12 +116,10 @@ export class Agent extends Client {
   private outages: { server?: string; coordinator?: string } = {};
   private readonly unseenChanges = new WeakMap<AgentEvent, Session>();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
-  private readonly texts = new Map<string, SharedText>(); // by key
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   /** Only with a storage. */
   private offline: Offline | undefined;
-  /** For the edits of shared texts. */
-  declare private outbox: Outbox;
+  declare private texts: OpenTexts;
   private claimLostAt = -Infinity;
   private mayHaveMissedTask = false;
   private hasSettledOffer = false;
@@ -142,7 +137,7 @@ export class Agent extends Client {
           ? { ...encoded, ...this.storedName() }
           : { ...encoded, lost_claims: this.claims.tokens() },
       tasks: () => this.holdings.tasks(),
-      onJoin: (session) => this.offline?.onJoin(session, options.acceptNewStore),
+      onJoin: async (welcome, ask) => this.offline?.onJoin(welcome, ask, options.acceptNewStore),
       onEvent: (event, session) => {
         if (event.event === "resume") this.holdings.save((event as MemberResumeEvent).entries);
         else if (event.event === "rejoined") void this.restoreSession(session);
@@ -163,9 +158,8 @@ export class Agent extends Client {
       runAtExit(() => {
         agent.reportLeft("offer", reportLoss);
         agent.reportLeft("claim", report);
-        for (const { key, pending } of agent.texts.values())
-          if (pending && !agent.offline)
-            reportLoss(new WaggleError(`the program exited with unsaved edits of '${key}'`));
+        for (const { key } of agent.texts.unsaved)
+          reportLoss(new WaggleError(`the program exited with unsaved edits of '${key}'`));
       }),
     );
     return agent;
@@ -194,14 +188,8 @@ export class Agent extends Client {
     name: Name,
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]> {
-    // The handle's positions would not count this edit, but the server's would.
-    const edited = writesOf(name, Object(args)).find(
-      ({ op, key }) => TEXT_EDITS.has(op) && this.texts.has(String(key)),
-    );
-    if (edited)
-      return Promise.reject(
-        new Rejected(`'${edited.key}' is open; edit it through its SharedText`),
-      );
+    const refusal = this.texts.refusalOf(name, Object(args));
+    if (refusal) return Promise.reject(refusal);
     const { pattern, task_id, token, throttled } = (args ?? {}) as Partial<
       Arguments["claim_release"] & Arguments["task_fail"]
     >;
@@ -358,44 +346,11 @@ export class Agent extends Client {
    * Opens a text for typing, once it has arrived. An absent key is an empty text. Throws Rejected if
    * the key has another type, or this agent has it open and is not closing it.
    */
-  async sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
-    for (let earlier; (earlier = this.texts.get(key));)
-      if (!(await earlier.closes())) throw new Rejected(`the shared text '${key}' is already open`);
-    const { connection, offline, outbox, fence } = this;
-    connection.closed.throwIfAborted();
-    const text: SharedText = new SharedText(
-      key,
-      {
-        connection,
-        outbox,
-        journal: offline?.outboxes.journal("text", key),
-        add: (op, args, base) =>
-          this.addEdit(op, fence?.attempt ? { ...args, attempt: fence.attempt } : args, base),
-        afterWrites: () => this.currentCursor(key),
-        isOnline: () => this.online,
-        warn: (error) =>
-          offline && error instanceof WaggleError && error.reason !== "storage"
-            ? undefined
-            : this.warn(error),
-        onClose: (at) => {
-          if (this.texts.get(key) === text) this.texts.delete(key);
-          if (at.revision === 0) return;
-          // Later positions of this agent must count the text's edits, which the server knows as another writer's.
-          const { epoch, revision: version } = at;
-          this.calls.received.noteChange({ key, epoch, version, type: "shared-text" }, true);
-          offline?.noteRecord({ key, version, type: "shared-text" }, at);
-        },
-      },
-      options,
+  sharedText(key: string, options: SharedTextOptions = {}): Promise<SharedText> {
+    const { fence } = this;
+    return this.texts.open(key, options, () =>
+      fence?.attempt ? { attempt: fence.attempt } : undefined,
     );
-    this.texts.set(key, text);
-    try {
-      await text.open();
-    } catch (error) {
-      await text.close();
-      throw error;
-    }
-    return text;
   }
 
   /** Follows events such as "claim_lost" or "rejoined", or all of them. */
@@ -440,11 +395,11 @@ export class Agent extends Client {
    * A page that is closed or reloaded frees its name and claims. A request to leave could overtake
    * pending writes, so the claims are then released behind them, and OpenWrites sends them all.
    */
-  private leavePage(): void {
+  private leavePage(quota: Quota): void {
     this.offline?.outboxes.leavePage();
     this.pageNotes()?.leave(this.membership.unanswered.filter(({ stored }) => !stored));
     const tasks = [...this.openTasks.values()];
-    if (this.openWrites.isEmpty) {
+    if (this.openWrites.isEmpty && this.pending === 0) {
       void this.returnTasks(tasks, {}); // may arrive after the membership ends
       return void this.membership.leave();
     }
@@ -452,7 +407,10 @@ export class Agent extends Client {
     for (const { grant } of tasks) claims[grant.pattern] = grant.token;
     for (const [pattern, token] of Object.entries(claims))
       this.calls.run("claim_release", { pattern, token }).catch(ignore);
-    void this.calls.settled().then(() => this.membership.leave());
+    if (this.openWrites.isEmpty) this.membership.sendAll(quota);
+    void Promise.all([this.calls.settled(), this.offline?.settled()]).then(() =>
+      this.membership.leave(),
+    );
   }
 
   private async leave(): Promise<void> {
@@ -466,10 +424,11 @@ export class Agent extends Client {
       this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     const { offline } = this;
-    if (!offline) for (const text of this.texts.values()) this.longWrites.add(text.saved());
-    else if (this.online) this.longWrites.add(offline.settled());
+    for (const text of this.texts.unsaved) this.longWrites.add(text.saved());
+    if (offline && this.online) this.longWrites.add(offline.settled());
     await super.close();
-    await this.closeOutboxes();
+    this.texts.close();
+    await offline?.outboxes.close();
     this.reportLeft("offer", (error) => this.warn(error, this.connection.reportLoss));
     await this.returnTasks(tasks, this.membership.latest?.headers ?? {});
     if (!(await this.membership.leave())) this.reportLeft("claim", (error) => this.warn(error));
@@ -486,20 +445,22 @@ export class Agent extends Client {
   private async start(): Promise<void> {
     const { connection, membership, uploads, openWrites, options } = this;
     const { closed, report } = connection;
-    if (options.storage === undefined) {
-      this.outbox = new Outbox({ connection, membership, uploads });
-      await membership.start();
-    } else {
-      const owner = {
-        connection,
-        membership,
-        uploads,
-        openWrites,
-        isOnline: () => this.online,
-        emit: (event: AgentEvent) => this.emit(event),
-      };
-      await this.startOffline(await Offline.open(owner, options.storage, options));
-    }
+    const owner: TextsOwner = {
+      connection,
+      membership,
+      uploads,
+      openWrites,
+      received: this.calls.received,
+      isOnline: () => this.online,
+      emit: (event) => this.emit(event),
+      withToken: (op, args) => this.withToken(op, args),
+      afterWrites: (key) => this.currentCursor(key),
+      warn: (error) => this.warn(error),
+    };
+    if (options.storage !== undefined)
+      this.offline = await Offline.open(owner, options.storage, options);
+    this.texts = new OpenTexts(owner, this.offline);
+    await (this.offline ? this.startOffline(this.offline) : membership.start());
     this.pageNotes()?.check(connection).catch(ignore);
     const { onProposal } = this.options;
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
@@ -507,11 +468,9 @@ export class Agent extends Client {
   }
 
   private async startOffline(offline: Offline): Promise<void> {
-    this.offline = offline;
-    this.outbox = offline.outboxes.own;
     this.calls.onRead = offline.noteRead.bind(offline);
     const { closed } = this.connection;
-    onAbort(closed, () => void this.closeOutboxes());
+    onAbort(closed, () => void offline.outboxes.close());
     const unreachable = new Promise<void>((resolve) =>
       this.hub.listen(({ event }) => void (event === "offline" && resolve()), closed),
     );
@@ -519,15 +478,10 @@ export class Agent extends Client {
       if (!(await this.membership.startOffline(unreachable)))
         this.setOutage("server", this.outages.server ?? "no server has answered yet");
     } catch (error) {
-      await this.closeOutboxes();
+      await offline.outboxes.close();
       throw error;
     }
     void offline.tend();
-  }
-
-  private async closeOutboxes(): Promise<void> {
-    if (this.offline) await this.offline.outboxes.close();
-    else this.outbox.close();
   }
 
   /** The writes of a storage belong to one name, even if a server has made that up. */
@@ -571,14 +525,6 @@ export class Agent extends Client {
     const tokens = entriesOf(name, args).map(({ key }) => this.claims.tokenFor(String(key)));
     const token = args.token ?? tokens.find(Boolean);
     return token ? { ...args, token } : args;
-  }
-
-  private addEdit(op: "insert" | "erase", args: JsonObject, base: JsonObject): QueuedWrite {
-    if (this.offline) return this.offline.add(op, this.withToken(op, args), [base]);
-    const write = this.outbox.add({ op, args, bases: [base], madeAt: Date.now() });
-    write.madeIn = this.membership.latest;
-    void this.openWrites.track(String(args.key), write.ended());
-    return write;
   }
 
   protected override storageOfCopy(pattern: string): CopyStorage | undefined {

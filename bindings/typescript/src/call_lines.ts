@@ -4,6 +4,7 @@
 import { isTemporary, Rejected, Timeout, WaggleError } from "./errors.js";
 import { type JsonObject, stringify, toJson } from "./json.js";
 import type { Quota } from "./page_end.js";
+import { hasPosition } from "./queued_write.js";
 import type { Numbered } from "./recovery.js";
 import { unknownOutcome } from "./retry.js";
 
@@ -12,7 +13,10 @@ const BATCH_BYTES_MAX = 256 * 2 ** 10;
 // The writes of an outbox stay well within the server's limits, so that it refuses none for now.
 const UNANSWERED_MAX = 2_048;
 const UNANSWERED_BYTES_MAX = 16 * 2 ** 20;
+const KEYSTROKE_CALLS = 2;
+const REPEATED_BYTES_MAX = 2_048;
 const HEADER_BYTES = 100;
+const AGE_BYTES = 40; // by which the line of such a write can grow
 // Replaces the line of a call that was given up. Its number must still reach the server.
 const NO_CALL = '{"received":0}';
 
@@ -25,7 +29,7 @@ export interface Preface {
 }
 
 export interface Call {
-  /** Called once for each membership that the call is sent in. */
+  /** Called once for each membership that the call is sent in, and with `isReady` for each request. */
   line(): JsonObject;
   preface?(): Preface | undefined;
   /**
@@ -74,6 +78,7 @@ export class CallLines {
   private nextSeq = 1; // of the first line of the batch
   private batch: Line[] = [];
   private batchBytes = 0;
+  private isRepeat = false; // the batch has been sent
   private bodyBytesMax = Infinity;
   private readonly entries = new Map<Call, Entry>(); // in the order made
   private readonly sent = new Map<number, Entry>();
@@ -88,6 +93,18 @@ export class CallLines {
     const [next] = this.unsent;
     const others = this.batch.length + this.urgent.size + this.abandoned.size + this.inDoubt.size;
     return others > 0 || (next !== undefined && this.maySend(next.call));
+  }
+
+  /** The unsent calls are those of a keystroke, and the batch is small enough to be repeated. */
+  get hasKeystroke(): boolean {
+    const [next] = this.unsent;
+    const isEdit = !!next?.call.isReady && hasPosition({ op: next.call.numbered!.op });
+    return (
+      isEdit &&
+      this.unsent.size <= KEYSTROKE_CALLS &&
+      this.batchBytes < REPEATED_BYTES_MAX &&
+      this.maySend(next.call)
+    );
   }
 
   get hasUnanswered(): boolean {
@@ -140,15 +157,19 @@ export class CallLines {
 
   /** The body of a request. Until refuse() says otherwise, its calls may have been delivered. */
   send(header: JsonObject): string {
+    // A repeated write of an outbox must name its age as of now.
+    const lines = this.batch.map(({ text, entry }) =>
+      this.isRepeat && entry?.call.isReady ? stringify(entry.call.line()) : text,
+    );
     for (const { entry } of this.batch) if (entry) entry.deliveries++;
-    const lines = this.batch.map(({ text }) => text);
+    this.isRepeat = true;
     return [toJson({ seq: this.nextSeq, ...header }), ...lines].join("\n");
   }
 
   /** The server has the lines up to this number. sendAll() may have added later ones. */
   accept(last = Infinity): void {
     this.nextSeq += this.batch.splice(0, last + 1 - this.nextSeq).length;
-    if (this.batch.length === 0) this.batchBytes = 0;
+    if (this.batch.length === 0) [this.batchBytes, this.isRepeat] = [0, false];
   }
 
   /** The last request had no effect. With `error`, its calls fail instead of being repeated. */
@@ -246,7 +267,7 @@ export class CallLines {
   /** Returns false if the batch is full. */
   private append(line: JsonObject, entry?: Entry): boolean {
     const text = entry?.call.numbered ? stringify(line) : toJson(line);
-    const bytes = encoder.encode(text).length + 1;
+    const bytes = encoder.encode(text).length + 1 + (entry?.call.isReady ? AGE_BYTES : 0);
     if (entry && bytes > this.bodyBytesMax) {
       const limit = `the limit is ${this.bodyBytesMax} (http.body_bytes)`;
       this.finish(entry, new Rejected(`the call has ${bytes} bytes; ${limit}`));

@@ -69,7 +69,8 @@ export class IndexedDbStore implements Store {
           transaction.onabort = () => reject(transaction.error);
           const result = run(transaction.objectStore(ROWS));
           transaction.oncomplete = () => resolve(result);
-          transaction.commit();
+          // Chromium would end a read before it has loaded the large values.
+          if (mode === "readwrite") transaction.commit();
         }).catch((error) => {
           if (!transaction.error) transaction.abort(); // `run` has thrown, perhaps halfway
           throw error;

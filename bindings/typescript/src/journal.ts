@@ -58,7 +58,7 @@ export class Journal<Entry> implements Part {
     if (entry === undefined) this.rows = 0;
     else this.unsaved.push(entry);
     this.owner.onSaving();
-    this.owner.storage.save(this);
+    this.owner.storage.saveSoon(this);
   }
 
   async saved(): Promise<void> {

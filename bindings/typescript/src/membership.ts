@@ -42,13 +42,15 @@ export interface Session extends Welcome {
   readonly ended: Scope;
 }
 
+export type Ask = (request: Request) => Promise<JsonObject>;
+
 export interface MembershipOwner {
   /** The body of a request to join. */
   settings(isFirst: boolean): JsonObject;
   /** The tokens of the tasks that the application has, by pattern. */
   tasks(): JsonObject;
   /** Throws if the agent must not use this membership. */
-  onJoin(session: Session): void;
+  onJoin(welcome: Welcome, ask: Ask): Promise<void>;
   onEvent(event: JsonObject, session: Session): void;
   /** Requests keep failing with `trouble`, or one has succeeded. */
   onReachability(trouble: WaggleError | undefined): void;
@@ -76,6 +78,8 @@ export class Membership {
   keepsFailing = false;
   /** The next request waits for this, to collect more calls. */
   heldUntil: Promise<void> | undefined;
+  /** When the owner was last told of an outage, by Date.now(). */
+  unreachableAt = -Infinity;
   private isUnreachable = false; // as the owner was told
   private unansweredSince = Infinity;
   private readonly lines = new CallLines();
@@ -89,6 +93,7 @@ export class Membership {
   private lastEvent = 0; // that the server is known to have
   private lastStateRequest = 0;
   private busySince = Infinity; // the start of the batch in progress
+  private isOvertaking = false;
   private unconfirmedBytes = 0;
   private wake: () => void = ignore;
 
@@ -144,7 +149,20 @@ export class Membership {
 
   /** A call may have become ready. */
   sendReady(): void {
-    if (this.lines.hasUnsent) this.wake();
+    if (!this.lines.hasUnsent) return;
+    this.wake();
+    if (this.busySince < Infinity && !this.trouble && !this.isOvertaking && this.lines.hasKeystroke)
+      void this.overtake();
+  }
+
+  /** Sends a keystroke without waiting for the batch in progress, which it therefore repeats. */
+  private async overtake(): Promise<void> {
+    const session = this.latest!;
+    this.isOvertaking = true;
+    const { body } = this.lines.sendAll({ bytes: Infinity });
+    const request = { ...batchOf(session, body), patience: this.patience };
+    await this.server.exchange(request, session.ended).catch(ignore);
+    this.isOvertaking = false;
   }
 
   get unanswered(): Numbered[] {
@@ -253,7 +271,10 @@ export class Membership {
       this.keepsFailing = noteFailure();
       // A single quick failure may be no more than an idle connection that was closed.
       this.isUnreachable = failures > 1 || performance.now() - triedSince >= servers.patience;
-      if (this.isUnreachable) this.owner.onReachability(this.trouble);
+      if (this.isUnreachable) {
+        this.unreachableAt = Date.now();
+        this.owner.onReachability(this.trouble);
+      }
       // Only the server that may have got a request recognizes its repeat.
       const inDoubt = this.trouble instanceof Timeout || this.trouble.reply.in_progress;
       if (!inDoubt || performance.now() - triedSince >= 2 * servers.patience)
@@ -380,16 +401,16 @@ export class Membership {
         );
       throw error;
     })) as Welcome;
-    if (earlier) this.end(earlier, "its server stopped answering");
     const headers = { "Waggle-Member": welcome.member };
+    const ask: Ask = (request) => this.request(() => request);
+    await this.owner.onJoin(welcome, ask).catch(async (error) => {
+      if (!isTemporary(error))
+        await ask({ method: "DELETE", path: "members", headers }).catch(ignore);
+      throw error;
+    });
+    if (earlier) this.end(earlier, "its server stopped answering");
     const ended = new Scope(this.connection.closed);
     const session = (this.latest = { ...welcome, server: this.server, headers, ended });
-    try {
-      this.owner.onJoin(session);
-    } catch (error) {
-      await this.leave();
-      throw error;
-    }
     this.lines.limitBodies(welcome.body_bytes!);
     this.writes.begin(welcome.epoch);
     this.lastEvent = this.lastStateRequest = 0;

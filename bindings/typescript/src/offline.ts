@@ -3,20 +3,22 @@
 
 import { abortable, pause } from "./cancellation.js";
 import type { Connection } from "./connection.js";
-import { parseCursor, type Position } from "./cursors.js";
+import { isBefore, parseCursor, type Position } from "./cursors.js";
 import { Rejected, Stale, WaggleError } from "./errors.js";
 import type { AgentEvent } from "./events.js";
 import { OPERATIONS, type Write } from "./generated/operations.js";
-import type { OperationName } from "./generated/types.js";
+import type { Membership as Welcome, OperationName, OutboxReply } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import { IndexedDbStore } from "./indexed_db.js";
 import { cloneJson, type JsonObject, sizeOf } from "./json.js";
 import type { OpenCopy } from "./local_copy.js";
-import { type Membership, ownerOf, type Session } from "./membership.js";
+import { type Ask, type Membership, ownerOf, type Session } from "./membership.js";
 import type { OpenWrites } from "./open_writes.js";
+import type { Outbox } from "./outbox.js";
 import { Outboxes } from "./outboxes.js";
 import { PendingView } from "./pending_view.js";
 import { entriesOf, hasPosition, Moment, type QueuedWrite } from "./queued_write.js";
+import { outboxRequest } from "./recovery.js";
 import { RefusedWrites } from "./refused_writes.js";
 import { fieldOf, membersReplaced } from "./replay.js";
 import { type Shown, ShownVersions } from "./shown_versions.js";
@@ -27,7 +29,6 @@ import type { Uploads } from "./uploads.js";
 const FORMAT = 1;
 const IDENTITY = "identity";
 const TEND_INTERVAL = 2_000;
-const FAMILY_DIGITS = 6; // the end of an epoch, which restores keep
 const READ_DOCUMENT_MAX = 2 ** 16;
 // A task's work repeats these itself, and must learn when it has to stop.
 const OF_RUNNING_TASKS = new Set<OperationName>(["task_charge", "task_set_step", "task_spawn"]);
@@ -37,7 +38,8 @@ interface Identity {
   format: number;
   owner?: string;
   swarm?: string;
-  family?: string;
+  /** Of the epochs in the swarm's history. */
+  families?: string[];
 }
 
 export interface OfflineOwner {
@@ -56,6 +58,11 @@ function openStorage(name: string): Storage {
   return new Storage(hasFiles ? new SqliteStore(name) : new IndexedDbStore(name));
 }
 
+/** Only restoring a snapshot changes the end of an epoch. */
+function familyOf(epoch: string): string {
+  return epoch.slice(-6);
+}
+
 function fieldKey(key: string, args: JsonObject): string {
   return `${key}\0${JSON.stringify(fieldOf(args))}`;
 }
@@ -71,7 +78,6 @@ export class Offline {
   private identity: Identity = { format: FORMAT };
   private unstored: WaggleError | undefined; // of a write that nobody has waited for
   private storing: Promise<unknown> | undefined;
-  private unreported = 0; // refusals
   private mayHaveLost = true;
   private announced: number | undefined; // the count in the last event "pending"
   private isAnnouncing = false;
@@ -133,14 +139,20 @@ export class Offline {
   }
 
   /** Throws if the stored writes are not meant for this membership. */
-  onJoin({ agent, swarm, epoch }: Session, acceptsNewStore = false): void {
-    const family = epoch!.slice(-FAMILY_DIGITS);
+  async onJoin({ agent, swarm, epoch }: Welcome, ask: Ask, acceptsNewStore = false): Promise<void> {
+    const known = this.identity.families ?? [];
     this.checkIdentity(agent, swarm);
-    if (family !== (this.identity.family ?? family) && !acceptsNewStore)
+    if (known.at(-1) === familyOf(epoch!)) return;
+    const request = outboxRequest({ outbox: this.outboxes.own.state.id, stored: true });
+    const { history } = (await ask(request)) as OutboxReply;
+    const families = history
+      .filter((one) => /[^0]/.test(one.epoch))
+      .map((one) => familyOf(one.epoch));
+    if (known.length > 0 && !known.some((one) => families.includes(one)) && !acceptsNewStore)
       throw new Stale(
         `the storage '${this.name}' belongs to another coordinator's store; to continue with this one, pass acceptNewStore`,
       );
-    this.identity = { format: FORMAT, owner: ownerOf(agent), swarm, family };
+    this.identity = { format: FORMAT, owner: ownerOf(agent), swarm, families };
     this.outboxes.own.save([IDENTITY, JSON.stringify(this.identity)]);
   }
 
@@ -148,6 +160,8 @@ export class Offline {
   async tend(): Promise<void> {
     const { connection, membership, isOnline } = this.owner;
     const { outboxes } = this;
+    for (const outbox of outboxes.all)
+      if (outbox.state.unreported) void this.reportRefusals(outbox);
     let checked: Session | undefined;
     for (
       ;
@@ -178,7 +192,7 @@ export class Offline {
     if (isOnline()) write.madeIn = membership.latest;
     // One wait covers all writes of this turn.
     if (!this.storing) {
-      this.storing = openWrites.track(write.keys[0] ?? op, this.storage.saved());
+      this.storing = openWrites.track(write.keys[0] ?? op, this.storage.saved(false));
       queueMicrotask(() => (this.storing = undefined));
     }
     return write;
@@ -194,7 +208,7 @@ export class Offline {
   }
 
   async waitStored(): Promise<void> {
-    await this.storage.saved();
+    await this.storage.saved(false);
     const { unstored } = this;
     this.unstored = undefined;
     if (unstored) throw unstored;
@@ -211,10 +225,20 @@ export class Offline {
     return [...this.copies].find(({ pattern }) => matchesKey(pattern, key));
   }
 
-  /** Takes the reply to a read that the application gets. */
-  noteRead(op: OperationName, args: JsonObject, reply: JsonObject): void {
-    if (!OPERATIONS[op].receives || args.at !== undefined || args.keys_only || !reply.cursor)
-      return;
+  /** Takes the reply to a call that was not queued. `written` are the versions that it has made. */
+  noteRead(
+    op: OperationName,
+    args: JsonObject,
+    reply: JsonObject,
+    written: JsonObject[] = [],
+  ): void {
+    const { receives, reads } = OPERATIONS[op];
+    const epoch = this.owner.membership.writes.epoch ?? "";
+    if (op === "put" && reply.revision && !reply.merged && !args.ephemeral)
+      written = [{ key: args.key!, version: reply.revision, own: true }];
+    for (const one of written)
+      if (one.own) this.noteRecord(one, { epoch, revision: Number(one.version) });
+    if (!receives || !reads || args.at !== undefined || args.keys_only || !reply.cursor) return;
     const at = parseCursor(String(reply.cursor));
     const isWhole = reply.records && !reply.more && !args.after;
     if (isWhole && op === "list") this.seen.addListing(String(args.glob ?? "*"), at);
@@ -227,7 +251,9 @@ export class Offline {
     if (ephemeral || typeof key !== "string") return;
     // The application may change the value that it has got.
     const document =
-      type === "json" && sizeOf(value) <= READ_DOCUMENT_MAX ? { value: cloneJson(value!) } : {};
+      type === "json" && value !== undefined && sizeOf(value) <= READ_DOCUMENT_MAX
+        ? { value: cloneJson(value!) }
+        : {};
     const kept =
       version === undefined || deleted ? undefined : ({ version, type, ...document } as JsonObject);
     this.seen.add(field === undefined ? key : fieldKey(key, record), kept, at);
@@ -249,7 +275,31 @@ export class Offline {
 
   private lastSeen(entry: JsonObject): Shown | undefined {
     const key = entry.key as string;
-    const whole = this.seen.lookUp(key) ?? this.copyOf(key)?.confirmed(key);
+    const [read, copied] = [this.seen.lookUp(key), this.copyOf(key)?.confirmed(key)];
+    let whole = read ?? copied;
+    // An own put or deletion keeps its base, until a read has followed its commit.
+    const own = this.outboxes.own.writesOf(key).findLast(({ result, entries, keys }) => {
+      const { op, field, beside } = entries[keys.indexOf(key)]!;
+      const overwrites = (op === "put" || op === "delete") && field === undefined && !beside;
+      return overwrites && result?.revision !== 0;
+    });
+    const committed = own?.result?.revision;
+    const isOwn = own && (!committed || (own.settledAt && committed > (read?.at.revision ?? 0)));
+    if (isOwn) {
+      const { cursor = "", absent } = own.bases[own.keys.indexOf(key)]!;
+      const at = parseCursor(String(cursor));
+      // The write replaces the value, so any will do.
+      const unknown = absent ? undefined : { version: at.revision, type: "json", value: null };
+      whole = { at, record: Number(whole?.record?.version) <= at.revision ? whole!.record : unknown };
+    }
+    // As in a replica, a write acts on the newest version if it undoes nobody's work there.
+    if (copied && !entry.if_unchanged && isBefore(whole!.at, copied.at)) {
+      const { op } = entry;
+      const needsRead = /^(put|setfield|delete|insert|erase)$/.test(String(op));
+      const recreates = isOwn && !hasPosition(entry) && copied.at.revision >= (committed ?? 0);
+      const adds = op === "append" || (op === "add" && copied.record?.type === "remove-wins-set");
+      if (copied.record ? adds : recreates || !needsRead) return copied;
+    }
     const field =
       entry.field === undefined ? undefined : this.seen.lookUp(fieldKey(key, entry), false);
     return field && field.at.revision > (whole?.at.revision ?? -1) ? field : whole;
@@ -265,9 +315,6 @@ export class Offline {
       const needsRead = entry.if_unchanged || (hasPosition(entry) && !this.owner.isOnline());
       if (needsRead && !namesVersion)
         throw new Rejected(`this ${op} needs a local copy or an earlier read of '${key}'`);
-      // From now on the application knows the value.
-      if ((op === "put" || op === "delete") && entry.field === undefined)
-        this.seen.add(key, undefined, at ?? parseCursor(""));
       return { ...base, unread: true };
     }
     const { record } = seen;
@@ -278,16 +325,22 @@ export class Offline {
         .some(
           (one) =>
             (one.result?.revision ?? Infinity) > at!.revision &&
-            one.op !== "insert" &&
-            one.op !== "erase",
+            !/^(insert|erase|append)$/.test(one.op),
         );
       if (/^(shared-text|list)$/.test(String(record?.type)) && !isReplaced) base.counted = true;
     }
     if (op === "put" && entry.field === undefined) return base;
-    const shown =
+    let shown =
       !record || (record.type === "json" && "value" in record)
         ? this.view.of(key, record, at!.revision)
         : undefined;
+    // A copy that is further tells whether the key holds a document.
+    const copied = this.copyOf(key)?.confirmed(key);
+    if (copied && isBefore(at!, copied.at) && copied.record?.version !== record?.version) {
+      const current = this.view.of(key, copied.record, copied.at.revision);
+      if (current?.type !== "json") return base;
+      if (shown?.type !== "json") shown = op === "patch" ? { type: "json", value: {} } : current;
+    }
     if (shown?.type !== "json") return base;
     const [document, names] = [shown.value!, membersReplaced(entry)];
     const isObject = Object(document) === document && !Array.isArray(document);
@@ -309,14 +362,21 @@ export class Offline {
     }
     if (moments?.settled.isAwaited && write.isPrompt(this.owner.membership)) return undefined;
     this.mayHaveLost ||= error.reason === "lost";
-    if (this.unreported++ === 0)
-      void this.storage.saved().then(() => {
-        const count = this.unreported;
-        this.unreported = 0;
-        const text = `${count} of the queued writes failed, and refusedList() has them; the first: ${error.message}`;
-        this.owner.emit({ event: "refused", count, text });
-      });
+    const { outbox } = write;
+    if (!outbox.state.unreported) void this.reportRefusals(outbox);
+    (outbox.state.unreported ??= { count: 0, first: error.message }).count++;
     return this.refused.rowFor(write, error);
+  }
+
+  private async reportRefusals(outbox: Outbox): Promise<void> {
+    await pause(0); // collects the other refusals
+    await this.storage.saved();
+    if (!outbox.state.unreported) return;
+    const { count, first } = outbox.state.unreported;
+    delete outbox.state.unreported;
+    outbox.save();
+    const text = `${count} of the queued writes failed, and refusedList() has them; the first: ${first}`;
+    this.owner.emit({ event: "refused", count, text });
   }
 
   private announce(): void {

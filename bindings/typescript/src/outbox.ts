@@ -36,6 +36,8 @@ export interface OutboxState {
   latest?: Position;
   /** The epoch whose history has all of its settled writes. */
   checkedIn?: string;
+  /** The refusals that the application has not been told of, and the message of the first. */
+  unreported?: { count: number; first: string };
   /** When each of its copies and texts was last stored. */
   journals: Record<string, number>;
 }
@@ -161,17 +163,14 @@ export class Outbox implements Part {
   /** Stores its state, with these rows. */
   save(...rows: RowChange[]): void {
     this.unsaved.rows.push(...rows);
-    this.owner.storage!.save(this);
+    this.owner.storage!.saveSoon(this);
   }
 
   /** Ends the waits for the writes that are not settled. */
   close(): void {
     const fate = this.owner.storage ? "stays in the storage" : "may be lost";
-    for (const write of this.open)
-      if (!write.result)
-        write.noteOutcome(
-          new Timeout(`the agent closed, and the write ${fate}`, { code: "unknown" }),
-        );
+    const error = new Timeout(`the agent closed, and the write ${fate}`, { code: "unknown" });
+    for (const write of this.open) if (!write.result) write.noteOutcome(error);
   }
 
   take(changes: RowChange[]): (error?: WaggleError) => void {
@@ -250,7 +249,8 @@ export class Outbox implements Part {
     const call: Call = {
       line: () => {
         const confirmed = this.open.values().next().value!.number - 1;
-        const age_ms = write.isPrompt(membership) ? undefined : Math.max(Date.now() - madeAt, 0);
+        const isAged = !write.isPrompt(membership) || write.args.expires !== undefined;
+        const age_ms = isAged ? Math.max(Date.now() - madeAt, 0) : undefined;
         const outbox = {
           id,
           number,

@@ -12,6 +12,7 @@ import { outboxRequest } from "./recovery.js";
 import type { Storage } from "./storage.js";
 
 const OWN_LOCK_WAIT = 5_000;
+const RELOAD_TIME = 5_000; // that a tab has to come back for its outbox
 const UNUSED_TIME = 30 * 86_400_000; // after which a copy, a text or an empty outbox is deleted
 
 function contains(history: EpochRange[], { epoch, revision }: Position): boolean {
@@ -32,7 +33,8 @@ export class Outboxes {
   private readonly held = new Map<Outbox, Release>();
   /** Of all outboxes, as last read. */
   private states: OutboxState[] = [];
-  private unattended = new Set<string>();
+  /** By id and time of last use: when this tab first found an outbox's lock free. */
+  private unattended = new Map<string, number>();
   private readonly openJournals = new Set<string>();
   private readonly storage: Storage;
   private readonly tabKey: string;
@@ -67,6 +69,7 @@ export class Outboxes {
       own ??= taken;
     }
     this.own = own ?? (await this.create());
+    this.own.save(); // shows that it is in use
     // The copies may include another outbox's write, unless they were stored before it was made.
     const syncedAt = Math.max(0, ...Object.values(this.own.state.journals));
     for (const other of this.all.slice(0, -1))
@@ -156,17 +159,17 @@ export class Outboxes {
     }
     await this.readStates();
     const [before, own] = [this.unattended, this.all.map(({ state }) => state.id)];
-    this.unattended = new Set();
+    this.unattended = new Map();
     for (const { id, pending, checkedIn, usedAt } of this.states) {
       const isUnused = pending === 0 && usedAt + UNUSED_TIME < Date.now();
       if (own.includes(id) || (pending === 0 && checkedIn === epoch && !isUnused)) continue;
-      // A tab that reloads is back for its outbox by the next call.
-      const release = before.has(id) && !isUnused ? undefined : await this.storage.store.lock(id);
-      if (release && isUnused)
-        await this.storage.store.commit([[STATES + id], [`${id}/`]]).catch(ignore);
-      else if (release) this.unattended.add(id);
-      else if (before.has(id)) await this.take(id, 0, true);
-      release?.();
+      const release = await this.storage.store.lock(id);
+      if (!release) continue;
+      if (isUnused) await this.storage.store.commit([[STATES + id], [`${id}/`]]).catch(ignore);
+      const since = before.get(`${id} ${usedAt}`) ?? performance.now();
+      this.unattended.set(`${id} ${usedAt}`, since);
+      if (isUnused || performance.now() - since < RELOAD_TIME) release();
+      else for (const write of (await this.load(id, release))?.writes ?? []) write.isHidden = true;
     }
   }
 
@@ -174,16 +177,17 @@ export class Outboxes {
     this.states = (await this.storage.store.read(STATES)).map(([, text]) => JSON.parse(text));
   }
 
-  private async take(id: string, wait = 0, isHidden = false): Promise<Outbox | undefined> {
-    const { store } = this.storage;
-    const release = await store.lock(id, wait);
-    if (!release) return undefined;
+  private async take(id: string, wait = 0): Promise<Outbox | undefined> {
+    const release = await this.storage.store.lock(id, wait);
+    return release && this.load(id, release);
+  }
+
+  private async load(id: string, release: Release): Promise<Outbox | undefined> {
     try {
-      const [row] = await store.read(STATES + id);
+      const [row] = await this.storage.store.read(STATES + id);
       if (!row) return void release();
       const outbox = new Outbox(this.owner, JSON.parse(row[1]));
       await outbox.load();
-      for (const write of isHidden ? outbox.writes : []) write.isHidden = true;
       this.held.set(outbox, release);
       return outbox;
     } catch (error) {

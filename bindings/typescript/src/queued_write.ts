@@ -108,9 +108,9 @@ export class QueuedWrite implements StoredWrite {
     return this.entries.filter(hasPosition).map(({ key }) => key as string);
   }
 
-  /** True unless it has waited through an outage that ended a membership, or began offline. */
-  isPrompt({ latest }: Membership): boolean {
-    return this.madeIn !== undefined && this.madeIn === latest;
+  /** True if the agent has been online since it was made. */
+  isPrompt({ latest, unreachableAt }: Membership): boolean {
+    return this.madeIn !== undefined && this.madeIn === latest && unreachableAt < this.madeAt;
   }
 
   /** Resolves when it has a result. Unlike its moments, this does not count as waiting for it. */

@@ -4,6 +4,8 @@ import { backOff } from "./cancellation.js";
 import { Unavailable, type WaggleError } from "./errors.js";
 import type { Release } from "./long_requests.js";
 
+const SAVE_DELAY = 20;
+
 /** Writes a row, or without a value deletes all rows whose keys have that prefix. */
 export type RowChange = readonly [key: string, value?: string];
 
@@ -38,6 +40,7 @@ export function storageFailure(cause: unknown): Unavailable {
 export class Storage {
   private readonly changed = new Set<Part>();
   private saving: Promise<void> | undefined;
+  private timer: ReturnType<typeof setTimeout> | undefined;
   private isClosed = false;
 
   constructor(readonly store: Store) {}
@@ -47,14 +50,25 @@ export class Storage {
     this.saving ??= this.saveAll();
   }
 
+  /** For changes that nobody waits for. They share a commit with those that follow shortly. */
+  saveSoon(part: Part): void {
+    this.changed.add(part);
+    if (this.isClosed) return;
+    this.timer ??= setTimeout(() => {
+      this.timer = undefined;
+      this.saving ??= this.saveAll();
+    }, SAVE_DELAY);
+  }
+
   /** Resolves when the changes so far have been committed, or have failed. */
-  saved(): Promise<unknown> {
-    return new Promise((resolve) => this.save({ isCache: true, take: () => resolve }));
+  saved(withCaches = true): Promise<unknown> {
+    return new Promise((resolve) => this.save({ isCache: withCaches, take: () => resolve }));
   }
 
   async close(): Promise<void> {
     this.isClosed = true;
-    await this.saving;
+    await (this.saving ??= this.saveAll());
+    clearTimeout(this.timer);
     this.store.close();
   }
 
