@@ -10,7 +10,7 @@ import { OPERATIONS, type Write } from "./generated/operations.js";
 import type { Membership as Welcome, OperationName, OutboxReply } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import { IndexedDbStore } from "./indexed_db.js";
-import { cloneJson, type JsonObject, sizeOf } from "./json.js";
+import { cloneJson, type JsonObject, sameJson, sizeOf } from "./json.js";
 import type { OpenCopy } from "./local_copy.js";
 import { type Ask, type Membership, ownerOf, type Session } from "./membership.js";
 import type { OpenWrites } from "./open_writes.js";
@@ -20,11 +20,12 @@ import { PendingView } from "./pending_view.js";
 import { entriesOf, hasPosition, Moment, type QueuedWrite } from "./queued_write.js";
 import { outboxRequest } from "./recovery.js";
 import { RefusedWrites } from "./refused_writes.js";
-import { fieldOf, membersReplaced } from "./replay.js";
+import { fieldOf, membersReplaced, replay } from "./replay.js";
 import { type Shown, ShownVersions } from "./shown_versions.js";
 import { SqliteStore } from "./sqlite_store.js";
 import { type RowChange, Storage, storageFailure } from "./storage.js";
 import type { Uploads } from "./uploads.js";
+import { valueOf } from "./values.js";
 
 const FORMAT = 1;
 const IDENTITY = "identity";
@@ -65,6 +66,17 @@ function familyOf(epoch: string): string {
 
 function fieldKey(key: string, args: JsonObject): string {
   return `${key}\0${JSON.stringify(fieldOf(args))}`;
+}
+
+/** Whether the write removes a part of a set, map or flag that this version lacks. */
+function removesNothing(entry: JsonObject, record: JsonObject | undefined): boolean {
+  const op = String(entry.op);
+  if (!/^(remove|rmfield|off)$/.test(op) && !(op === "delete" && entry.field !== undefined))
+    return false;
+  if (!record) return true;
+  if (record.type === "json" || (record.value ?? record.fields) === undefined) return false;
+  const held = { type: String(record.type), value: valueOf(record)! };
+  return sameJson(replay(held, op, entry)?.value, held.value);
 }
 
 export class Offline {
@@ -247,13 +259,13 @@ export class Offline {
   }
 
   noteRecord(record: JsonObject, at: Position): void {
-    const { key, version, type, value, field, ephemeral, deleted } = record;
+    const { key, version, type, value, fields, field, ephemeral, deleted } = record;
     if (ephemeral || typeof key !== "string") return;
     // The application may change the value that it has got.
-    const document =
-      type === "json" && value !== undefined && sizeOf(value) <= READ_DOCUMENT_MAX
-        ? { value: cloneJson(value!) }
-        : {};
+    const parts: JsonObject = fields ? { fields } : value === undefined ? {} : { value };
+    const isKept =
+      /^(json|map)$|(set|flag)$/.test(String(type)) && sizeOf(parts) <= READ_DOCUMENT_MAX;
+    const document = isKept ? cloneJson(parts) : {};
     const kept =
       version === undefined || deleted ? undefined : ({ version, type, ...document } as JsonObject);
     this.seen.add(field === undefined ? key : fieldKey(key, record), kept, at);
@@ -290,15 +302,23 @@ export class Offline {
       const at = parseCursor(String(cursor));
       // The write replaces the value, so any will do.
       const unknown = absent ? undefined : { version: at.revision, type: "json", value: null };
-      whole = { at, record: Number(whole?.record?.version) <= at.revision ? whole!.record : unknown };
+      whole = {
+        at,
+        record: Number(whole?.record?.version) <= at.revision ? whole!.record : unknown,
+      };
     }
     // As in a replica, a write acts on the newest version if it undoes nobody's work there.
     if (copied && !entry.if_unchanged && isBefore(whole!.at, copied.at)) {
       const { op } = entry;
       const needsRead = /^(put|setfield|delete|insert|erase)$/.test(String(op));
-      const recreates = isOwn && !hasPosition(entry) && copied.at.revision >= (committed ?? 0);
-      const adds = op === "append" || (op === "add" && copied.record?.type === "remove-wins-set");
-      if (copied.record ? adds : recreates || !needsRead) return copied;
+      const knowsOnlyOwn = isOwn && (committed ? copied.at.revision >= committed : !read);
+      const takesNewest = copied.record
+        ? op === "append" ||
+          (op === "add" && copied.record.type === "remove-wins-set") ||
+          (op === "patch" && knowsOnlyOwn && committed) ||
+          removesNothing(entry, whole!.record)
+        : !needsRead || (knowsOnlyOwn && !hasPosition(entry));
+      if (takesNewest) return copied;
     }
     const field =
       entry.field === undefined ? undefined : this.seen.lookUp(fieldKey(key, entry), false);

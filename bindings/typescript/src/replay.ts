@@ -1,7 +1,7 @@
 // What a write makes of a value if nobody comes in between. The coordinator has the same rules, and
 // tests/guarantees/offline_parity_test.py compares the two.
 
-import { type Json, type JsonObject, sameJson } from "./json.js";
+import { type Json, type JsonObject, sameJson, stringify } from "./json.js";
 import { type Value, valueOf, withoutRoundingError } from "./values.js";
 
 /** A key's value, and the type that its record names. */
@@ -100,6 +100,22 @@ function elementsOf({ elements }: JsonObject): Value[] {
   return valueOf({ type: "list", value: elements }) as Value[];
 }
 
+/** The order of a set: strings by code point, then bytes, then objects. */
+function sorted(elements: Value[]): Value[] {
+  const encoder = new TextEncoder();
+  const rankOf = (one: Value) => {
+    const [kind, bytes] =
+      one instanceof Uint8Array
+        ? ["1", one]
+        : typeof one === "string"
+          ? ["0", encoder.encode(one)]
+          : ["2", encoder.encode(stringify(one))];
+    return bytes.reduce((rank, byte) => rank + String.fromCharCode(byte), kind);
+  };
+  const ranked = elements.map((one) => [rankOf(one), one] as const);
+  return ranked.sort(([a], [b]) => (a < b ? -1 : +(a > b))).map(([, one]) => one);
+}
+
 function splice(value: Value | undefined, args: JsonObject, at?: Json, count: Json = 0): Value {
   value ??= args.elements || args.type === "list" ? [] : "";
   fit(Array.isArray(value) || (typeof value === "string" && !args.elements));
@@ -137,7 +153,15 @@ const RULES: Record<string, [type: string, fits: RegExp, edit: Edit]> = {
         ? (patch as JsonObject[]).reduce(patchStep, old ?? {})
         : mergePatch(old, patch!),
   ],
-  incr: ["counter", /counter$|^json$/, (old, { amount }) => sum(old ?? undefined, amount)],
+  incr: [
+    "counter",
+    /counter$|^json$/,
+    (old, { amount, type }) => {
+      const total = sum(old ?? undefined, amount);
+      fit(!(Number(type === "grow-counter" ? amount : type === "bounded-counter" && total) < 0));
+      return total;
+    },
+  ],
   reset: ["", /^resettable/, (old) => (old === undefined ? old : 0)],
   add: [
     "set",
@@ -145,16 +169,17 @@ const RULES: Record<string, [type: string, fits: RegExp, edit: Edit]> = {
     (old = [], args, inDocument) => {
       fit(Array.isArray(old));
       const all = [...old];
-      for (const one of elementsOf(args).sort())
+      for (const one of sorted(elementsOf(args)))
         if (!all.some((held) => sameJson(held, one))) all.push(one);
-      return inDocument ? all : all.sort();
+      return inDocument ? all : sorted(all);
     },
   ],
   remove: [
     "",
     /^(remove-wins-)?set$|^json$/,
     (old, args) => {
-      fit(old === undefined || Array.isArray(old));
+      if (args.type === "remove-wins-set") old ??= []; // it keeps a tombstone
+      fit(args.type !== "grow-set" && (old === undefined || Array.isArray(old)));
       return old?.filter((held) => !elementsOf(args).some((one) => sameJson(held, one)));
     },
   ],
@@ -182,9 +207,7 @@ function editField(
 
 /** The names that lead to the field of a call. */
 export function fieldOf({ field = [] }: JsonObject): string[] {
-  return typeof field === "string" && field.startsWith("/")
-    ? namesIn(field)
-    : ([field].flat() as string[]);
+  return [field].flat() as string[];
 }
 
 /** The members at the top of a document that a call may replace, or undefined for all of them. */
@@ -209,6 +232,12 @@ export function replay(held: Typed | undefined, op: string, args: JsonObject): T
     /^(text|json)$/.test(held!.type);
   const kept = starts ? undefined : held;
   if (kept && !(path.length > 0 ? /^(map|json)$/ : fits).test(kept.type)) return held;
+  // A named type must be the key's, and JSON takes only an operation's default type.
+  if (kept && args.type && /^(incr|add|remove|on|off)$/.test(op) && kept.type !== "map") {
+    if (kept.type === "json" ? !/^(counter|set)$/.test(String(args.type)) : kept.type !== args.type)
+      return held;
+  }
+  if (kept?.type === "list" && args.text !== undefined) return held;
   try {
     const value = editField(kept?.value, path, (old) => edit(old, args, kept?.type === "json"));
     if (value === undefined) return undefined;
