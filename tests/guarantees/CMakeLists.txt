@@ -51,6 +51,7 @@ foreach(part RANGE 3)
 endforeach()
 # These run behind a faulty proxy, and mostly wait.
 waggle_seeded_test(model_typescript model 1 1 2 --front-end typescript)
+waggle_seeded_test(model_storage model 1 2 6 --front-end typescript_storage --no-proxy)
 waggle_seeded_test(model_remote model 4 1 2 --front-end mcp typescript mcp_http)
 waggle_seeded_test(invariance invariance 1 1 2
   --variation restart partial interval no_replica agent_restart)
@@ -67,6 +68,6 @@ waggle_seeded_test(invariance_rejoins invariance 1 1 1 --variation rejoins)
 # Six seeds take each library and the commands in turn.
 waggle_seeded_test(invariance_sizes invariance 1 2 4 --variation sizes)
 waggle_seeded_test(invariance_takeover invariance 1 1 1 --variation takeover)
-waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_(front|rejoins|sizes))"
+waggle_set_tests("^guarantees_(fault_|model_[a-z]|(offline_)?parity|invariance_(front|rejoins|sizes))"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

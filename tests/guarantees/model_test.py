@@ -11,7 +11,7 @@ from model.plan import DRAWN, draw, is_possible
 from model.rows import NEVER_DRAWN
 from model.shorten import shorten
 from model.spec.swarm import Swarm
-from model.steps import EVENTS, Actor, ConflictOf, Setup, Step, VersionAfter
+from model.steps import EVENTS, STORAGE, Actor, ConflictOf, Setup, Step, VersionAfter
 
 MEMBERS = tuple(Actor(name, "json_lines", handler=True, proxied=name != "ada")
                 for name in ("ada", "bob", "eve"))
@@ -250,6 +250,27 @@ class ScenarioTest(program.Case):
             steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
             with self.subTest(chosen):
                 self.assertIsNone(compare(Setup((key,), MEMBERS), steps, finish=False).error)
+
+    def check_with_storage(self, key, *script):
+        steps = [Step(number, one[0], one[1:]) for number, one in enumerate(script, 1)]
+        actors = (Actor("ada", STORAGE), Actor("bob", "json_lines"))
+        self.assertIsNone(compare(Setup((key,), actors), steps, finish=False).error)
+
+    def test_a_write_counts_as_received_although_a_stored_copy_has_moved_on(self):
+        key = "app/open/keep"
+        put, record = {"op": "put", "key": key}, {"key": key, "value": {"a": 0}}
+        for first in {**put, **record}, {"op": "import", "records": [record]}:
+            with self.subTest(first["op"]):
+                self.check_with_storage(key, ("ada", first), ("bob", {**put, "value": {"a": 1}}),
+                                        ("ada", {**put, "value": {"a": 2}}))
+
+    def test_an_offer_does_not_conflict_with_the_stored_put_before_it(self):
+        key = "app/open/vector"
+        put = {"op": "put", "key": key}
+        self.check_with_storage(
+            key, ("bob", {**put, "value": {"a": 0}}), ("ada", {"op": "get", "key": key}),
+            ("ada", {**put, "value": {"a": 1}}, {"op": "offer", "key": key, "value": {"a": 2}}),
+            ("bob", {"op": "sync", "keys": [key], "timeout": "10m"}))
 
 
 class ReadsBeforeEachPut(LiveSwarm):

@@ -10,10 +10,12 @@ import time
 from model.check import Mismatch, compare
 from model.plan import draw
 from model.shorten import shorten
+from model.steps import STORAGE
 
 LOCAL = ("json_lines", "python", "commands")
 REMOTE = ("mcp", "typescript", "mcp_http")
-FRONT_ENDS = LOCAL + REMOTE
+OFFLINE = (STORAGE, "json_lines")
+FRONT_ENDS = (*LOCAL, *REMOTE, STORAGE)
 
 
 def main():
@@ -23,7 +25,7 @@ def main():
     parser.add_argument("--seed", type=int, metavar="S", help="start with seed S (default: 1)")
     parser.add_argument("--front-end", nargs="+", metavar="NAME", choices=FRONT_ENDS,
                         help=f"{', '.join(FRONT_ENDS)} (default: each seed runs with the first "
-                             "three, and again with the others)")
+                             "three, with the next three, and with the last beside json_lines)")
     parser.add_argument("--no-proxy", action="store_true",
                         help="connect TypeScript and MCP without network faults")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at a failure")
@@ -33,8 +35,8 @@ def main():
     if importlib.util.find_spec("waggle") is None:
         print("the Python package is not built, so it is left out")
         available.remove("python")
-    groups = [[name for name in available if name in wanted]
-              for wanted in ([options.front_end] if options.front_end else [LOCAL, REMOTE])]
+    chosen = [options.front_end] if options.front_end else [LOCAL, REMOTE, OFFLINE]
+    groups = [[name for name in available if name in wanted] for wanted in chosen]
     if not set(groups[0]) - {"commands"}:
         parser.error("--front-end needs one that runs an agent")
 
@@ -43,7 +45,7 @@ def main():
     failed = []
     for seed, front_ends in itertools.product(range(first, first + count), groups):
         started = time.monotonic()
-        faulty_network = not options.no_proxy and not set(front_ends).isdisjoint(REMOTE)
+        faulty_network = not options.no_proxy and not set(front_ends) <= set(LOCAL)
         run = compare(*draw(seed, front_ends, faulty_network))
         names = " ".join(front_ends)
         print(f"seed {seed} ({names}): {'FAILED' if run.error else 'ok'}, {len(run.steps)} steps, "

@@ -6,6 +6,7 @@ Each input line has a caller and its calls. With "nowait", the caller does not w
 Each output line is a reply with the id of its call.
 """
 
+import base64
 import collections
 import functools
 import json
@@ -28,6 +29,8 @@ def python_name(name):
 
 def invoke(target, op, id, **arguments):
     method = getattr(target, METHODS.get(op) or python_name(op))
+    if "base64" in arguments:
+        arguments["value"] = base64.b64decode(arguments.pop("base64"))
     return method(**{python_name(name): value for name, value in arguments.items()})
 
 

@@ -12,6 +12,7 @@ PACKAGE = pathlib.Path(os.environ.get("WAGGLE_TYPESCRIPT", ""), "dist/index.js")
 
 class TypeScriptDriver(MemberDriver):
     ttl = property(member_ttl)
+    storage = ""
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
@@ -20,11 +21,18 @@ class TypeScriptDriver(MemberDriver):
 
     def launch(self, endpoint):
         urls = [f"http://{address}" for address in self.service.http_addresses]
-        return self.case.start(SCRIPT, PACKAGE, self.name, self.ttl, self.report, *urls,
-                               program="node")
+        return self.case.start(SCRIPT, PACKAGE, self.name, self.ttl, self.report, self.storage,
+                               *urls, program="node")
 
     def abort_last_call(self):
         self._channel.send([{"op": "abort"}])
 
     def encode(self, calls, caller):
         return [with_caller(call, caller or "main") for call in calls]
+
+
+class TypeScriptStorageDriver(TypeScriptDriver):
+    """Works offline, with a local copy of all keys. Its membership outlasts any test."""
+
+    ttl = "1h"
+    storage = property(lambda self: self.case.directory / self.name)

@@ -1,6 +1,6 @@
 // An application of the TypeScript package. It starts each call without awaiting earlier ones.
 //
-//   node typescript_agent.mjs PACKAGE ID TTL REPORT URL...
+//   node typescript_agent.mjs PACKAGE ID TTL REPORT STORAGE URL...
 //
 // Each input line is a call, or {"op":"abort"} to abort the previous one. Each output line is a
 // reply with the id of its call.
@@ -9,10 +9,12 @@ import { createReadStream, openAsBlob, openSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 
-const [module, name, ttl, report, ...url] = process.argv.slice(2);
+const [module, name, ttl, report, storage, ...url] = process.argv.slice(2);
 const { Agent, WaggleError } = await import(module);
 const onStateRequest = report ? readReport : undefined;
-const agent = await Agent.connect({ url, id: name, ttl, timeout: "20s", onStateRequest });
+const settings = { url, id: name, ttl, timeout: "20s", onStateRequest };
+const agent = await Agent.connect(storage ? { ...settings, storage } : settings);
+const copy = storage && (await agent.localCopy("*"));
 
 function readReport() {
   const lines = readFileSync(report, "utf8").split("\n").filter(Boolean);
@@ -66,6 +68,32 @@ const VALUE_OPERATIONS = {
   },
 };
 
+function recordOf(key) {
+  const record = copy.getRecord(key);
+  return record
+    ? { key, exists: true, type: record.type, value: copy.get(key) }
+    : { exists: false };
+}
+
+// With a storage, these answer as they do for an agent with a replica.
+const STORAGE_OPERATIONS = {
+  async status() {
+    await agent.waitStored();
+    return { link: agent.online ? "attached" : "lost", outbox: agent.pending };
+  },
+  delta: () => copy.catchUp().then(() => agent.call("delta", {})),
+  get: ({ key }) => (agent.online ? undefined : Promise.resolve(recordOf(key))),
+  list({ glob = "*" }) {
+    if (agent.online) return undefined;
+    const keys = copy.keys().filter((key) => key.startsWith(glob.slice(0, -1)));
+    return Promise.resolve({ records: keys.map(recordOf) });
+  },
+};
+
+function encodeBytes(_, value) {
+  return value instanceof Uint8Array ? { base64: value.toBase64() } : value;
+}
+
 let latest;
 for await (const line of createInterface(process.stdin)) {
   const { op, id, ...args } = JSON.parse(line);
@@ -75,7 +103,10 @@ for await (const line of createInterface(process.stdin)) {
   }
   latest = new AbortController();
   const answered =
-    VALUE_OPERATIONS[op]?.(args) ?? agent.call(op, { ...args, signal: latest.signal });
-  answered.catch(describe).then((reply) => console.log(JSON.stringify({ ...reply, id })));
+    (storage ? STORAGE_OPERATIONS : VALUE_OPERATIONS)[op]?.(args) ??
+    agent.call(op, { ...args, signal: latest.signal });
+  answered
+    .catch(describe)
+    .then((reply) => console.log(JSON.stringify({ ...reply, id }, encodeBytes)));
 }
 await agent.close();

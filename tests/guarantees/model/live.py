@@ -8,13 +8,14 @@ import time
 from drivers import FRONT_ENDS, McpHttpDriver, TypeScriptDriver
 from drivers.commands import start_command
 from drivers.http_api import send
+from drivers.typescript import TypeScriptStorageDriver
 from program import PATIENCE
 from replicas import REPLICAS
 from services import Coordinator
 
 from .keys import ACCESS_RULES, kind_of, policies
 from .network import LOSSY, SLOW, FaultyProxy
-from .steps import EVENTS, ConflictOf, RevisionAfter, TimeAfter, VersionAfter
+from .steps import EVENTS, STORAGE, ConflictOf, RevisionAfter, TimeAfter, VersionAfter
 
 # No session ends by itself, however slow the machine is.
 HEARTBEAT = "10m"
@@ -28,7 +29,8 @@ class LastingMcpHttpDriver(McpHttpDriver):
     ttl = "1h"
 
 
-DRIVERS = {**FRONT_ENDS, "typescript": LastingTypeScriptDriver, "mcp_http": LastingMcpHttpDriver}
+DRIVERS = {**FRONT_ENDS, "typescript": LastingTypeScriptDriver, "mcp_http": LastingMcpHttpDriver,
+           STORAGE: TypeScriptStorageDriver}
 
 
 class Network:
@@ -46,7 +48,8 @@ class Network:
         # After a cut, the outcome of an MCP call may be unknown. Only TypeScript retries them all.
         self.endpoints["mcp"] = coordinator.endpoint_through(slow)
         self.http_addresses["mcp_http"] = [slow.forward(server)]
-        self.http_addresses["typescript"] = [self.lossy.forward(server)]
+        self.http_addresses["typescript"] = self.http_addresses[STORAGE] = [
+            self.lossy.forward(server)]
 
 
 class Participant:
@@ -55,7 +58,8 @@ class Participant:
     def __init__(self, case, coordinator, network, actor, proxy_number, replica):
         self.actor = actor
         self.link = "online"
-        self.http_addresses = network.http_addresses[actor.front_end]
+        self._http_addresses = network.http_addresses[actor.front_end]
+        self._closed_address = f"127.0.0.1:{case.reserve_port(0)}"
         self.endpoint = network.endpoints[actor.front_end]
         self._coordinator = coordinator
         self._proxy_number = proxy_number
@@ -68,6 +72,10 @@ class Participant:
         self.driver = DRIVERS[actor.front_end](
             case, self, actor.name, REPLICAS["partial"] if actor.partial else replica,
             durable=actor.durable, report=self._report if actor.handler else "")
+
+    @property
+    def http_addresses(self):
+        return [self._closed_address] if self.link == "offline" else self._http_addresses
 
     def _replace_proxy(self):
         """Discards what a paused link holds."""
@@ -104,6 +112,8 @@ class Participant:
         self.link, self.proxy.stalled = "online", set()
 
     def restart(self, call):
+        if self.actor.front_end == STORAGE and self.link == "online":
+            self.driver.leave()  # after a kill, its membership would last until the ttl ends
         self.driver.kill()
         self._replace_proxy()
         self.join(call)

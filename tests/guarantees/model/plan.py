@@ -10,9 +10,9 @@ from .spec.calls import run
 from .spec.strategies import voter
 from .spec.swarm import Swarm
 from .spec.values import EDITS
-from .steps import (CLIENT, EVENTS, HTTP_MEMBERS, LIBRARIES, WRITES, Actor, ConflictOf,
-                    RevisionAfter, Setup, Step, TimeAfter, VersionAfter, is_conditional, is_local,
-                    keys_of)
+from .steps import (CLIENT, EVENTS, HTTP_MEMBERS, LIBRARIES, STORAGE, TYPESCRIPT, WRITES, Actor,
+                    ConflictOf, RevisionAfter, Setup, Step, TimeAfter, VersionAfter, is_conditional,
+                    is_local, keys_of)
 
 QUEUED_MAX = 4  # the results that the model must follow multiply with each queued write
 TYPED_WRITES = {
@@ -38,6 +38,7 @@ WEIGHTS = {
     "restart": 1, "leave": 0.7, "join": 6, "go_offline": 0.3, "restart_coordinator": 0.3,
     "crash": 0.5,
 }
+OFFLINE_WEIGHTS = {"go_offline": 5, "restart": 3}  # for the seeds with TypeScript's storage
 # Each seed leaves out half of the other calls, so that the rest meet more often.
 ALWAYS = ("write", "get", "offer", "sync", "report", "pause", "resume", "claim_release", "join")
 QUERIES = ("export", "diff", "conflict_list", "claim_list")  # they may reflect later calls
@@ -87,10 +88,11 @@ def is_possible(setup, swarm, step):
         else:
             possible = is_local(call) or op in ("report", "restart") or (
                 op == "resume" and member.link == "paused")
+            possible &= not (member.has_copy and op in ("offer", "withdraw"))  # a server holds them
         needs = {"report": actor.handler, "pause": actor.proxied, "subscribe": actor.partial,
-                 "go_offline": actor.front_end in LIBRARIES,
+                 "go_offline": actor.front_end in (*LIBRARIES, STORAGE),
                  "crash": actor.front_end in LIBRARIES and not member.claims,
-                 "restart": actor.front_end not in HTTP_MEMBERS,
+                 "restart": actor.front_end not in HTTP_MEMBERS or member.has_copy,
                  "restart_coordinator": not paused and all(
                      one.front_end not in HTTP_MEMBERS for one in setup.actors),
                  "sync": not paused}  # the round would wait for that member
@@ -126,6 +128,9 @@ class Planner:
         self._swarm = Swarm.start(self.setup)
         self._weights = {op: weight for op, weight in WEIGHTS.items()
                          if (op in ALWAYS or self._chance(0.5)) and op not in self.LEFT_OUT}
+        self._works_offline = STORAGE in front_ends
+        if self._works_offline:
+            self._weights |= OFFLINE_WEIGHTS
         self._elements = (chr(code) for code in itertools.chain(
             range(ord("a"), ord("z")), range(ord("A"), ord("Z")), itertools.count(0x1F400)))
         self._number = 0
@@ -137,7 +142,7 @@ class Planner:
                 continue
             self._number += 1
             run(self._swarm, step, lambda options: options[0], lambda id, fields: None)
-            if step.calls[0]["op"] in SLOW:
+            if step.calls[0]["op"] in SLOW and not self._works_offline:
                 self._weights |= dict.fromkeys(SLOW, 0)
             yield step
 
@@ -154,14 +159,16 @@ class Planner:
         for name in names:
             front_end = self._pick(members)
             library = front_end in LIBRARIES
-            reports = library or front_end == "typescript"
+            reports = library or front_end in TYPESCRIPT
             actors.append(Actor(name, front_end, partial=library and self._chance(0.3),
                                 handler=reports and self._chance(0.3),
                                 proxied=library and name in ("eve", "bob")))
         if "commands" in front_ends:
             actors.append(Actor(CLIENT, "commands"))
         kinds = [*KINDS, *["merge", "quorum", "text"] * 3, "vector", "map", "list"]
-        keys = {self._random.choices(ZONES, (6, 2, 1, 1))[0] + "/" + self._pick(kinds)
+        # Without tokens, the server reads a local copy as a client, which may see app/secret/.
+        weights = (6, 2, 1, STORAGE not in front_ends)
+        keys = {self._random.choices(ZONES, weights)[0] + "/" + self._pick(kinds)
                 for _ in range(self._pick([1, 2, 2, 3]))}
         return Setup(tuple(sorted(keys)), tuple(actors), network_seed)
 

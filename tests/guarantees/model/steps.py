@@ -19,7 +19,9 @@ EVENTS = ("report", "pause", "resume", "restart", "leave", "crash", "join", "go_
           "restart_coordinator")
 CLIENT = "~client"
 LIBRARIES = ("json_lines", "python")  # these have data directories and subscriptions
-HTTP_MEMBERS = ("typescript", "mcp_http")
+STORAGE = "typescript_storage"  # it queues writes and has a local copy, but no replica
+TYPESCRIPT = ("typescript", STORAGE)
+HTTP_MEMBERS = (*TYPESCRIPT, "mcp_http")
 
 
 @dataclass(frozen=True)

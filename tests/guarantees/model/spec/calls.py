@@ -159,7 +159,7 @@ def do_restart(swarm, member, call):
     partial = member.subscriptions
     swarm.members[member.name] = successor = Member(
         member.name, member.remembers, partial and {SUBSCRIPTION}, member.confirms_reads,
-        durable=member.durable, run=member.run + 1, report=member.report,
+        durable=member.durable, has_copy=member.has_copy, run=member.run + 1, report=member.report,
         reported=member.reported if member.durable else {})
     overwrites = [entry for write in member.outbox for entry in write.entries
                   if entry.call["op"] in OVERWRITES and member.holds(entry.call["key"])]

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from ..keys import kind_of, may_read, may_write
-from ..steps import LIBRARIES, keys_of
+from ..steps import LIBRARIES, STORAGE, TYPESCRIPT, keys_of
 from .strategies import is_ambiguous, voter
 from .values import OVERWRITES, Record, Refused, Seen, canonical, shown
 
@@ -18,6 +18,7 @@ class Member:
     subscriptions: set  # None for a full replica
     confirms_reads: bool = False  # a read counts as received only for calls made after its answer
     durable: bool = False  # whether it has a data directory
+    has_copy: bool = False  # it has no replica, but a stored local copy of all keys
     unconfirmed: dict = field(default_factory=dict)  # such reads of this step
     run: int = 1  # numbers its processes
     vanished: bool = False  # it has gone without a goodbye, and keeps its vote
@@ -94,7 +95,8 @@ class Swarm:
     def start(cls, setup):
         return cls({key: [Record()] for key in setup.keys}, {
             actor.name: Member(actor.name, actor.remembers, actor.subscriptions,
-                               actor.front_end == "typescript", actor.front_end in LIBRARIES)
+                               actor.front_end in TYPESCRIPT, actor.front_end in LIBRARIES,
+                               actor.front_end == STORAGE)
             for actor in setup.actors})
 
     def current(self, key):
@@ -158,7 +160,7 @@ class Swarm:
         if member.remembers and not (hiding and key in member.received):
             named = hiding and hiding[0] is view.own[0] and "base" in hiding[0].call
             member.unconfirmed[key] = Seen(hiding[0].seen.record, view.own) if named else view
-            if not member.confirms_reads:
+            if not member.confirms_reads or member.link == "offline":
                 member.confirm_read(key)
         return shown(key, view.value())
 

@@ -73,6 +73,7 @@ class Entry:
             return self
         copy = memo[id(self)] = Entry(**vars(self))
         copy.seen = self.seen.__deepcopy__(memo)
+        copy.behind = tuple(memo.get(id(one)) or one.__deepcopy__(memo) for one in self.behind)
         return copy
 
 

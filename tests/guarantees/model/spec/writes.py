@@ -47,7 +47,8 @@ def make_entry(swarm, member, call):
     key, op = call["key"], call["op"]
     if not member.can_read(key) and (op in (*EDITS, "patch") or "if_unchanged" in call):
         raise Refused("rejected")
-    if member.remote and "if_unchanged" in call and key not in member.received and not any(
+    knows_key = member.has_copy or key in member.received
+    if member.remote and "if_unchanged" in call and not knows_key and not any(
             one.call["op"] in OVERWRITES for one in member.queued(key)):
         raise Refused({"rejected", "denied"} if op == "patch" else "rejected")
     view = swarm.view(member, key)
