@@ -13,7 +13,7 @@ enum class AwaitSubject : std::uint8_t {
   kMessages = 0,  // unacknowledged messages, oldest first
   kTasks = 1,     // the records of tasks, once none of them can make progress
   kInbox = 2,     // never waits: the keys of proposals that lack the agent's vote
-  kCommit = 3,    // nothing but the head, once that is not `after`
+  kCommit = 3,    // returns the head once it differs from `after`
 };
 
 // A query that the coordinator holds until it has an answer. It changes nothing that matters to the

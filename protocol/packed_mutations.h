@@ -5,8 +5,8 @@
 // encodings of base/bytes.h:
 //
 //   mutations := count incarnation(8) mutation*
-//   mutation  := seq_increase signed_hlc_change flags [RemoteWrite] [resent_epoch(8)
-//   resent_revision]
+//   mutation  := seq_increase signed_hlc_change flags [RemoteWrite]
+//                [resent_epoch(8) resent_revision]
 //                [epoch(8) seen heard] [count incarnation(8)*] [fence] [task token swarm]
 //                signed_own_seq_change* count entry*
 //   entry     := flags key op [expect] [count {name text}*] [signature(64)] [seen] [details]

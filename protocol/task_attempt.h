@@ -12,7 +12,8 @@
 
 namespace waggle {
 
-// Tells a swarm from all others, also from those of its name in unrelated stores. Restores keep it.
+// Tells a swarm from all others, also from those of its name in unrelated stores. A restored swarm
+// gets a new one, and still recognizes its earlier ones.
 using SwarmMark = StrongInt<struct SwarmMarkTag>;
 [[nodiscard]] SwarmMark swarm_mark(const SwarmId& swarm, Epoch epoch);
 

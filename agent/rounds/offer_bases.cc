@@ -131,8 +131,11 @@ void OfferBases::resume_reports(const ResumeEntry& entry) {
 OwnThrough OfferBases::last_own_write(const Key& key) const {
   const Outbox& outbox = view_.outbox();
   const std::vector<const Pending*>& pending = outbox.hoped_for(key);
-  if (!pending.empty()) return {pending.back()->mutation.incarnation, pending.back()->mutation.seq};
-  return outbox.last() ? OwnThrough{outbox.incarnation(), outbox.last()} : OwnThrough{};
+  if (pending.empty())
+    return outbox.last() ? OwnThrough{outbox.incarnation(), outbox.last()} : OwnThrough{};
+  const Mutation& last = pending.back()->mutation;
+  return last.remote.is_author ? OwnThrough{last.remote.outbox, last.remote.number}
+                               : OwnThrough{last.incarnation, last.seq};
 }
 
 OfferBases::Base OfferBases::base_of(const OfferCommand& command) {

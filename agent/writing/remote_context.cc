@@ -15,7 +15,7 @@ Status set_remote_context(const RemoteCall& call, const SessionLink& link, const
     return failed(Code::kRejected, R"("outbox": expected one base for each key)");
   Context& context = mutation.context = {link.epoch(), link.head(), outbox.all_own(), link.head()};
   for (Entry& entry : mutation.entries) {
-    entry.base.online = !call.age;
+    entry.base.online = !call.made_at;
     entry.seen = kSeenEverything;
     entry.saw_absent = grows(entry.op);
   }
@@ -28,7 +28,7 @@ Status set_remote_context(const RemoteCall& call, const SessionLink& link, const
                     fmt::format("a restore has undone the value of '{}' that this write refers to; "
                                 "read it and write again",
                                 entry.key.value()));
-    if (!base.unread || call.age) entry.seen = seen;
+    if (!base.unread || call.made_at) entry.seen = seen;
     entry.saw_absent =
         entry.base.given ? !*entry.base.given : base.absent || (base.unread && grows(entry.op));
     context.seen = std::min(context.seen, seen);

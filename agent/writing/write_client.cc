@@ -155,7 +155,8 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
     else
       offers_.note_edit(entry.key);
   mutation.hlc = start != nullptr ? start->captured->timestamp : step_.write_timestamp();
-  if (based != nullptr && based->age) mutation.hlc = shifted(mutation.hlc, -based->age->count);
+  if (based != nullptr && based->made_at)
+    mutation.hlc = shifted(mutation.hlc, (*based->made_at - step_.now()).count);
   if (!has_state) first_.note_write();
   Intent intent = options.intent;
   if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();

@@ -30,9 +30,9 @@ struct RemoteCall {
   };
 
   RemoteWrite write{};
-  std::vector<Base> bases{};        // by entry; without any, it acts on the latest values
-  std::optional<Millis> age{};      // none: it was made during this membership's connection
-  std::optional<Cursor> lost_at{};  // see Mutation::resends
+  std::vector<Base> bases{};         // by entry; without any, it acts on the latest values
+  std::optional<Instant> made_at{};  // none: it was made during this membership's connection
+  std::optional<Cursor> lost_at{};   // see Mutation::resends
 };
 using RemoteCallPtr = std::shared_ptr<const RemoteCall>;
 

@@ -11,7 +11,7 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PACKAGE, scenario, seeded, take, until } from "./fixture.mjs";
+import { PACKAGE, PATIENCE, scenario, seeded, take, until } from "./fixture.mjs";
 
 const storageOf = (swarm) => join(swarm.directory, "ada");
 const open = (swarm, options) => swarm.agent("ada", { storage: storageOf(swarm), ...options });
@@ -286,6 +286,130 @@ await scenario("a large value is queued, and keeps its place in the order", asyn
   assert(model.version < ready.version);
   assert.deepEqual(await ada.get("model"), value);
 });
+
+await scenario("an edit that was refused while its text was closed is undone", async (swarm) => {
+  const bob = await swarm.agent("bob", { url: swarm.directUrl });
+  await bob.append("notes", { text: "one two three" });
+  const ada = await open(swarm);
+  for (const edit of [(text) => text.erase(0, 4), (text) => text.insert(0, "zero ")]) {
+    let notes = await ada.sharedText("notes");
+    const before = notes.value;
+    await cut(swarm, ada);
+    edit(notes);
+    await notes.close();
+    const refusals = ada.events("refused");
+    await bob.hold("notes", () => mend(swarm, ada));
+    await take(refusals, 1);
+    await cut(swarm, ada);
+    notes = await ada.sharedText("notes");
+    notes.insert(notes.value.indexOf(" three"), "!");
+    await mend(swarm, ada);
+    assert.equal(await bob.get("notes"), before.replace(" three", "! three"));
+    await notes.close();
+  }
+});
+
+await scenario("a queued write keeps its claim's token while a caller waits", async (swarm) => {
+  let ada = await open(swarm, { ttl: "1s" });
+  await ada.claim("total");
+  ada.hold("total", assert.fail, { wait: "1h" }).catch(() => {});
+  await cut(swarm, ada);
+  await ada.incr("total").stored;
+  await ada.close();
+  const bob = await swarm.agent("bob", { url: swarm.directUrl });
+  await bob.hold("total", () => bob.incr("total", 100), { wait: PATIENCE });
+  ada = await open(swarm);
+  const refusals = ada.events("refused");
+  await mend(swarm, ada);
+  await take(refusals, 1);
+  assert.equal(await bob.get("total"), 100);
+  assert.match(String(swarm.errors.splice(0)), /unreleased claim/);
+});
+
+await scenario("a restart after a resend continues the agent's own outbox", async (swarm) => {
+  let ada = await open(swarm);
+  const refusals = ada.events("refused");
+  void ada.put("plan", 1, { if_version: 7 });
+  await take(refusals, 1);
+  const notes = await ada.sharedText("notes");
+  await cut(swarm, ada);
+  notes.insert(0, "draft");
+  await sleep(100);
+  await ada.refusedResend({ all: true });
+  await ada.close();
+  ada = await open(swarm);
+  assert.deepEqual([(await ada.sharedText("notes")).value, ada.pending], ["draft", 2]);
+});
+
+await scenario("a write that was queued for days is kept if a restore loses it", async (swarm) => {
+  await direct(swarm).put("goal", "oak");
+  swarm.saveSnapshot();
+  let ada = await open(swarm);
+  await cut(swarm, ada);
+  const earlier = Date.now() - 3 * 86_400_000;
+  const clock = mock.method(Date, "now", () => earlier);
+  void ada.put("plan", "north");
+  clock.mock.restore();
+  await mend(swarm, ada);
+  await ada.close();
+  await swarm.restoreSnapshot();
+  ada = await open(swarm);
+  assert.match((await take(ada.events("refused"), 1))[0].text, /a restore has undone/);
+});
+
+await scenario("the refusal of a write whose caller has given up is kept", async (swarm) => {
+  const ada = await open(swarm);
+  const [refusals, stop] = [ada.events("refused"), new AbortController()];
+  await cut(swarm, ada);
+  const [refused, aborted] = [new AbortController(), stop].map(({ signal }) =>
+    ada.put("plan", 1, { if_version: 7, signal }),
+  );
+  await refused.stored;
+  stop.abort();
+  await assert.rejects(aborted, { name: "AbortError" });
+  await mend(swarm, ada);
+  await take(refusals, 1);
+  assert.equal((await ada.refusedList()).writes.length, 2);
+  await assert.rejects(ada.put("photo", new Blob(["x"])), /as a Uint8Array/);
+  swarm.errors.length = 0; // the two refusals may come as two events
+});
+
+await scenario("a queued report ends its task", async (swarm) => {
+  const ada = await open(swarm);
+  const { id } = await direct(swarm).taskAdd("pack");
+  await ada.taskClaim();
+  await ada.taskDone(id);
+  const events = ada.events("claim_lost", "rejoined");
+  await swarm.restart();
+  assert.equal((await take(events, 1))[0].event, "rejoined");
+});
+
+await scenario("offline, a copy that has never had the state answers no read", async (swarm) => {
+  await direct(swarm).put("card/1", "nest");
+  const ada = await open(swarm, { timeout: "2s" });
+  await ada.localCopy("card/*");
+  await cut(swarm, ada);
+  await ada.localCopy("*");
+  assert.equal(await ada.get("card/1"), "nest");
+  await assert.rejects(ada.get("plan"), waggle.Unavailable);
+});
+
+await scenario(
+  "a storage opens offline only for the token that it knows",
+  async (swarm) => {
+    const [ada, bob] = swarm.tokens.map((token) => ({ storage: storageOf(swarm), token }));
+    await (await swarm.agent(undefined, ada)).close();
+    await assert.rejects(swarm.agent(undefined, bob), /belongs to agent 'ada'/);
+    swarm.disconnect();
+    await assert.rejects(swarm.agent(undefined, { ...bob, timeout: 300 }), waggle.Unavailable);
+    assert.equal((await swarm.agent(undefined, ada)).id, "ada");
+  },
+  (swarm) => {
+    const file = join(swarm.directory, "tokens");
+    swarm.tokens = ["ada", "bob"].map((name) => swarm.run("token", "new", name, "--tokens", file));
+    return ["--http-tokens", file];
+  },
+);
 
 // Every character is unique, so the stored text shows where each edit has landed.
 for (const seed of [1, 2, 3])

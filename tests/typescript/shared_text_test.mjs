@@ -175,6 +175,7 @@ await scenario("denied edits are reported and undone, and later ones work", asyn
   text.insert(0, "oh, ");
   text.erase(4, 2);
   await assert.rejects(text.saved(), waggle.Denied);
+  await assert.rejects(text.saved(), waggle.Denied); // until the next edit
   assert.deepEqual([shown, swarm.errors.pop().name], [["hello"], "Denied"]);
   await bob.claimRelease("notes");
   text.insert(5, "!");

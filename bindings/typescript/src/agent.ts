@@ -1,6 +1,7 @@
 import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
 import { returnOf, Wait } from "./calls.js";
 import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
+import { FROM_START } from "./changes.js";
 import { type Claim, Lease, type Task, refuseCheckpoint } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
@@ -21,7 +22,7 @@ import { HeldClaims } from "./held_claims.js";
 import { Holdings, type Restoration } from "./holdings.js";
 import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
-import type { CopyStorage } from "./local_copy.js";
+import type { CopyStorage, OpenCopy } from "./local_copy.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, ownerOf, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
@@ -36,6 +37,7 @@ import { Supervisor } from "./supervisor.js";
 import { TaskBatches, type TaskLease, type TaskSource } from "./task_batches.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
+import { isByteSource } from "./uploads.js";
 import {
   type Duration,
   encodeArguments,
@@ -103,6 +105,10 @@ const LOSSES = new Set(["entity_lost", "ephemeral_lost", "writes_lost", "refused
 export type WatchEvent = AgentEvent & {
   event: "enter" | "move" | "leave" | "watch_ready" | "watch_ended";
 };
+
+function hasState(copy: OpenCopy | undefined): boolean {
+  return copy !== undefined && copy.cursor !== FROM_START;
+}
 
 /** A member of a swarm. It can also vote, answer rounds, and keep claims and tasks. */
 export class Agent extends Client {
@@ -218,16 +224,17 @@ export class Agent extends Client {
 
   /** Offline, an agent with `storage` reads the key from an open local copy. */
   override async get<T = Value>(key: string, options?: CallOptions): Promise<T | undefined> {
-    const copy = this.online ? undefined : this.offline?.copyOf(key);
-    return copy ? (copy.get(key) as T) : super.get(key, options);
+    const copy = this.online ? undefined : this.offline?.bases.copyOf(key);
+    const value = copy?.get(key) as T | undefined;
+    return value !== undefined || hasState(copy) ? value : super.get(key, options);
   }
 
   override async getAll<T = Value>(
     pattern = "*",
     options?: CallOptions,
   ): Promise<Record<string, T>> {
-    const copy = [...(this.online ? [] : (this.offline?.copies ?? []))].find(
-      (one) => one.pattern === pattern,
+    const copy = [...(this.online ? [] : (this.offline?.bases.copies ?? []))].find(
+      (one) => one.pattern === pattern && hasState(one),
     );
     return copy ? (copy.getAll() as Record<string, T>) : super.getAll(pattern, options);
   }
@@ -451,6 +458,10 @@ export class Agent extends Client {
       uploads,
       openWrites,
       received: this.calls.received,
+      onCommit: ({ op, args }, reply, seen) => {
+        this.holdings.note(op, args, reply);
+        this.calls.received.note(op, args, reply, seen); // for offers
+      },
       isOnline: () => this.online,
       emit: (event) => this.emit(event),
       withToken: (op, args) => this.withToken(op, args),
@@ -468,20 +479,21 @@ export class Agent extends Client {
   }
 
   private async startOffline(offline: Offline): Promise<void> {
-    this.calls.onRead = offline.noteRead.bind(offline);
+    this.calls.onRead = offline.bases.noteRead.bind(offline.bases);
     const { closed } = this.connection;
     onAbort(closed, () => void offline.outboxes.close());
     const unreachable = new Promise<void>((resolve) =>
       this.hub.listen(({ event }) => void (event === "offline" && resolve()), closed),
     );
     try {
-      if (!(await this.membership.startOffline(unreachable)))
+      if (offline.hasOtherToken) await this.membership.start();
+      else if (!(await this.membership.startOffline(unreachable)))
         this.setOutage("server", this.outages.server ?? "no server has answered yet");
     } catch (error) {
       await offline.outboxes.close();
       throw error;
     }
-    void offline.tend();
+    void offline.maintain();
   }
 
   /** The writes of a storage belong to one name, even if a server has made that up. */
@@ -511,6 +523,10 @@ export class Agent extends Client {
     if (!Offline.queues(name, others as JsonObject)) return super.call(name, args);
     try {
       signal?.throwIfAborted();
+      if (isByteSource(Object(others).value))
+        throw new Rejected(
+          "a Blob or stream cannot be queued; pass its bytes as a Uint8Array, or use putStream()",
+        );
       this.prepare(name, others);
       const encoded = encodeArguments(others, OPERATIONS[name].durations);
       const write: Promise<unknown> = offline.write(name, this.withToken(name, encoded), signal);
@@ -523,13 +539,15 @@ export class Agent extends Client {
   /** A later membership would not know the claim that a queued write was made under. */
   private withToken(name: OperationName, args: JsonObject): JsonObject {
     const tokens = entriesOf(name, args).map(({ key }) => this.claims.tokenFor(String(key)));
+    if (OWN_REPORTS[name]) tokens.push(this.holdings.tokenOf(`~task/${args.task_id}`));
     const token = args.token ?? tokens.find(Boolean);
     return token ? { ...args, token } : args;
   }
 
   protected override storageOfCopy(pattern: string): CopyStorage | undefined {
     if (!this.offline) return undefined;
-    const { outboxes, view, seen, copies } = this.offline;
+    const { outboxes, view } = this.offline;
+    const { seen, copies } = this.offline.bases;
     return {
       journal: outboxes.journal("copy", pattern),
       view,
@@ -622,7 +640,12 @@ export class Agent extends Client {
 
   private onEvent(event: AgentEvent, session: Session): void {
     if (event.event === "claim_lost") this.claimLostAt = performance.now();
-    if (event.event === "offer_settled") this.hasSettledOffer = true;
+    if (event.event === "offer_settled") {
+      this.hasSettledOffer = true;
+      const { key, version, outcome } = event;
+      const at = { epoch: this.membership.writes.epoch!, revision: version };
+      if (outcome === "taken") this.offline?.bases.noteRecord({ key, version }, at);
+    }
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
     const { event: name, text } = event as JsonObject;
@@ -687,7 +710,7 @@ export class Agent extends Client {
           );
         const { epoch } = parseCursor(event.to);
         for (const change of event.changes)
-          this.offline?.noteRecord(change as JsonObject, parseCursor(event.to));
+          this.offline?.bases.noteRecord(change as JsonObject, parseCursor(event.to));
         for (const change of seen)
           this.calls.received.noteChange({ ...change, epoch }, session.ended.signal.aborted);
         this.calls.send({ seen }, session.ended.signal).catch(ignore);

@@ -10,7 +10,7 @@ import { unknownOutcome } from "./retry.js";
 
 const BATCH_LINES_MAX = 512;
 const BATCH_BYTES_MAX = 256 * 2 ** 10;
-// The writes of an outbox stay well within the server's limits, so that it refuses none for now.
+// The writes of an outbox stay well within the server's limits, so that it never defers one.
 const UNANSWERED_MAX = 2_048;
 const UNANSWERED_BYTES_MAX = 16 * 2 ** 20;
 const KEYSTROKE_CALLS = 2;

@@ -27,6 +27,8 @@ export class HeldClaims {
   /** Takes any call when it is made. */
   noteCall(name: OperationName, { pattern }: JsonObject, result: Promise<unknown>): void {
     if (name !== "claim" && name !== "claim_release" && name !== "claim_handover") return;
+    // Another caller waits for a claim that this agent holds, which changes no token yet.
+    if (name === "claim" && this.claims.has(String(pattern))) return;
     this.changing.set(result, String(pattern));
     result.finally(() => this.changing.delete(result)).catch(ignore);
   }

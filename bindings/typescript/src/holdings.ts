@@ -80,6 +80,10 @@ export class Holdings {
   /** `emit` takes the end events. It also gets an error if the item should have been restored. */
   constructor(private readonly emit: (event: AgentEvent, loss?: WaggleError) => void) {}
 
+  tokenOf(pattern: string): number | undefined {
+    return tableOf(this.items, "claim").get(pattern)?.token;
+  }
+
   names(kind: HeldKind): string[] {
     return [...tableOf(this.items, kind).keys()];
   }

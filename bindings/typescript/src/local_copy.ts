@@ -42,7 +42,10 @@ export interface CopyEntry {
   records: JsonObject[];
 }
 
-export type OpenCopy = Pick<LocalCopy<unknown>, "pattern" | "get" | "getAll" | "confirmed">;
+export type OpenCopy = Pick<
+  LocalCopy<unknown>,
+  "pattern" | "cursor" | "get" | "getAll" | "confirmed"
+>;
 
 /** What an agent with a storage gives its copies. */
 export interface CopyStorage {

@@ -91,8 +91,10 @@ export class MemberCalls implements Calls {
   /** The durable writes are numbered like those of an Outbox, so that they can be repeated. */
   private readonly outboxId = newOutboxId();
   private readonly openNumbers = new Set<number>(); // in rising order
-  /** Is told the replies to reads that the application gets. */
-  onRead: ((name: OperationName, args: JsonObject, reply: JsonObject) => void) | undefined;
+  /** Is told the replies that the application gets, with the versions that those calls wrote. */
+  onRead:
+    | ((name: OperationName, args: JsonObject, reply: JsonObject, seen?: JsonObject[]) => void)
+    | undefined;
 
   constructor(
     private readonly connection: Connection,
@@ -297,7 +299,7 @@ export class MemberCalls implements Calls {
         if (outcome instanceof Timeout) this.holdings.noteDoubt(name, args);
         if (internal || (reply !== outcome && reply.exists !== false)) return;
         this.received.note(name, args, reply, seen, basis);
-        if (reads) this.onRead?.(name, args, reply);
+        this.onRead?.(name, args, reply, seen);
       },
       repeatable: reads || REPEATABLE.has(name) || (name === "sync" && !spendsOffers),
       internal,

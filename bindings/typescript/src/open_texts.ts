@@ -97,6 +97,6 @@ export class OpenTexts {
     const { epoch, revision: version } = at;
     if (version === 0) return;
     this.owner.received.noteChange({ key, epoch, version, type: "shared-text" }, true);
-    this.offline?.noteRecord({ key, version, type: "shared-text" }, at);
+    this.offline?.bases.noteRecord({ key, version, type: "shared-text" }, at);
   }
 }

@@ -38,13 +38,15 @@ export interface OutboxState {
   checkedIn?: string;
   /** The refusals that the application has not been told of, and the message of the first. */
   unreported?: { count: number; first: string };
+  /** It only sends refused writes again, and is never a tab's own. */
+  resends?: boolean;
   /** When each of its copies and texts was last stored. */
   journals: Record<string, number>;
 }
 
 interface LogRow {
   writes: StoredWrite[];
-  results: [number: number, epoch: string, revision: number][];
+  results: [number: number, epoch: string, revision: number, settledAt: number][];
 }
 
 export interface OutboxOwner {
@@ -54,14 +56,20 @@ export interface OutboxOwner {
   readonly storage?: Storage;
   /** A write was added or settled, or has failed. */
   onChange?(write: QueuedWrite): void;
+  onCommit?(write: QueuedWrite, reply: JsonObject, seen?: JsonObject[]): void;
   /** Returns the row that keeps a refused write, if any. */
   onRefusal?(write: QueuedWrite, error: WaggleError): RowChange | undefined;
 }
 
 export class Outbox implements Part {
+  /** It is the one that this tab writes to. */
+  isOwn = false;
+  /** This process has looked for its lost writes, so the old ones may go. */
+  isChecked = false;
   /** The writes whose results are not stored, in order. */
   private readonly open = new Set<QueuedWrite>();
   private readonly byKey = new Map<string, QueuedWrite[]>();
+  private readonly overwritesByKey = new Map<string, QueuedWrite[]>();
   private readonly log: { key: string; writes: QueuedWrite[] }[] = [];
   private nextRow = 0;
   private pendingBytes = 0;
@@ -92,7 +100,7 @@ export class Outbox implements Part {
     return this.open.size === 0;
   }
 
-  /** All that it has, in order. */
+  /** The pending and the retained writes, in order. */
   get writes(): QueuedWrite[] {
     return [...new Set([...this.log.flatMap((row) => row.writes), ...this.open])];
   }
@@ -105,6 +113,10 @@ export class Outbox implements Part {
     return this.byKey.get(key) ?? [];
   }
 
+  lastOverwriteOf(key: string): QueuedWrite | undefined {
+    return this.overwritesByKey.get(key)?.findLast(({ result }) => result?.revision !== 0);
+  }
+
   /** The caller must hold the outbox's lock. */
   async load(): Promise<void> {
     const all = new Map<number, QueuedWrite>();
@@ -112,8 +124,8 @@ export class Outbox implements Part {
       const row = parseJson(text) as unknown as LogRow;
       const writes = row.writes.map((stored) => new QueuedWrite(this, stored));
       for (const write of writes) all.set(write.number, write);
-      for (const [number, epoch, revision] of row.results)
-        Object.assign(all.get(number) ?? {}, { result: { epoch, revision } });
+      for (const [number, epoch, revision, settledAt] of row.results)
+        Object.assign(all.get(number) ?? {}, { result: { epoch, revision }, settledAt });
       this.log.push({ key, writes });
       this.nextRow = Number(key.slice(key.lastIndexOf("/") + 1)) + 1;
     }
@@ -180,19 +192,26 @@ export class Outbox implements Part {
     const key = `${state.id}/log/${padded(this.nextRow++)}`;
     const row: LogRow = {
       writes: writes.map((write) => write.toStored()),
-      results: results.map(({ number, result }) => [number, result!.epoch, result!.revision]),
+      results: results.map(({ number, result, settledAt }) => [
+        number,
+        result!.epoch,
+        result!.revision,
+        settledAt,
+      ]),
     };
     const addsRow = writes.length + results.length > 0;
-    const pruned = this.prunableRows();
-    state.usedAt = Date.now();
-    for (const old of this.log.slice(0, pruned)) changes.push([old.key]);
+    const pruned = this.log.slice(0, this.prunableRows());
+    if (addsRow || this.isOwn) state.usedAt = Date.now();
+    for (const old of pruned) changes.push([old.key]);
     for (const other of unsaved.rows) changes.push(other);
     if (addsRow) changes.push([key, stringify(row)]);
     changes.push([STATES + state.id, stringify(state)]);
     return (error) => {
       this.lacksRoom = !!error;
       if (error) return this.onFailure(unsaved, error);
-      this.forget(this.log.splice(0, pruned).flatMap((old) => old.writes));
+      // The last commit of a page may have overlapped this one.
+      const count = pruned.length > 0 ? this.log.indexOf(pruned.at(-1)!) + 1 : 0;
+      this.forget(this.log.splice(0, count).flatMap((old) => old.writes));
       if (addsRow) this.log.push({ key, writes });
       for (const write of results) this.open.delete(write);
       for (const write of writes) write.noteStored();
@@ -212,14 +231,10 @@ export class Outbox implements Part {
   private prunableRows(): number {
     let [count, bytes] = [0, this.settledBytes];
     for (const { writes } of this.log) {
-      const isOld = writes.every(
-        ({ madeAt, settledAt = madeAt }) => settledAt + SETTLED_TIME < Date.now(),
-      );
-      if (
-        !(isOld || bytes > SETTLED_BYTES_MAX || this.lacksRoom) ||
-        writes.some((write) => this.open.has(write))
-      )
-        break;
+      const isOld =
+        this.isChecked && writes.every(({ settledAt }) => settledAt + SETTLED_TIME < Date.now());
+      const mustGo = isOld || bytes > SETTLED_BYTES_MAX || this.lacksRoom;
+      if (!mustGo || writes.some((write) => this.open.has(write))) break;
       for (const write of writes) bytes -= write.bytes;
       count++;
     }
@@ -227,17 +242,20 @@ export class Outbox implements Part {
   }
 
   private index(write: QueuedWrite): void {
-    for (const key of write.keys) this.byKey.get(key)?.push(write) ?? this.byKey.set(key, [write]);
+    for (const key of write.keys)
+      for (const lists of write.overwrites(key) ? [this.byKey, this.overwritesByKey] : [this.byKey])
+        if (!lists.get(key)?.push(write)) lists.set(key, [write]);
   }
 
   private forget(writes: QueuedWrite[]): void {
     const gone = new Set(writes);
     for (const write of writes) this.settledBytes -= write.bytes;
-    for (const key of new Set(writes.flatMap((write) => write.keys))) {
-      const rest = this.writesOf(key).filter((write) => !gone.has(write));
-      if (rest.length > 0) this.byKey.set(key, rest);
-      else this.byKey.delete(key);
-    }
+    for (const key of new Set(writes.flatMap((write) => write.keys)))
+      for (const lists of [this.byKey, this.overwritesByKey]) {
+        const rest = lists.get(key)?.filter((write) => !gone.has(write));
+        if (rest?.length) lists.set(key, rest);
+        else lists.delete(key);
+      }
   }
 
   private send(write: QueuedWrite, mayHaveRun: boolean): void {
@@ -246,10 +264,15 @@ export class Outbox implements Part {
     const [id, stored] = [this.state.id, !!storage];
     let args = mayBeLarge(op, write.args) ? undefined : write.args;
     let upload: Promise<void> | undefined;
+    // The coordinator refuses an edit only along a chain of `after`, so it waits for other writes.
+    const unchained = write.positional.flatMap((key) => {
+      const [first, second] = [-3, -2].map((at) => this.writesOf(key).at(at));
+      return first && second!.after !== first.number ? [first] : [];
+    });
     const call: Call = {
       line: () => {
         const confirmed = this.open.values().next().value!.number - 1;
-        const isAged = !write.isPrompt(membership) || write.args.expires !== undefined;
+        const isAged = !write.wasAlwaysOnline(membership) || write.args.expires !== undefined;
         const age_ms = isAged ? Math.max(Date.now() - madeAt, 0) : undefined;
         const outbox = {
           id,
@@ -264,11 +287,15 @@ export class Outbox implements Part {
         return { ...args, op, outbox } as JsonObject;
       },
       isReady: () => {
+        if (unchained.some(({ result }) => !result)) return false;
         if (write.isStored && !args)
           upload ??= this.upload(write).then((small) => ((args = small), membership.sendReady()));
         return write.isStored && !!args;
       },
-      settle: (outcome, _seen, epoch) => this.settle(write, outcome, epoch),
+      settle: (outcome, seen, epoch) => {
+        if (!(outcome instanceof WaggleError)) this.owner.onCommit?.(write, outcome, seen);
+        this.settle(write, outcome, epoch);
+      },
       numbered: {
         outbox: id,
         stored,
@@ -318,13 +345,13 @@ export class Outbox implements Part {
       };
       return this.end(write, result, reply);
     }
-    // The positions of the edits behind it count on its effect.
-    const refused = new Map([[write.number, write]]);
+    // The positions of the edits behind it depend on its effect.
+    const refused = new Set([write]);
     const keys = new Set(write.keys);
     for (const key of keys)
       for (const later of this.writesOf(key)) {
-        if (later.result || !refused.has(later.after!)) continue;
-        refused.set(later.number, later);
+        if (later.result || (later.after ?? 0) < write.number) continue;
+        refused.add(later);
         for (const other of later.keys) keys.add(other);
       }
     const text = `an earlier write that this edit builds on has failed: ${outcome.message}`;
@@ -333,9 +360,8 @@ export class Outbox implements Part {
         ? outcome
         : new Conflict(text, { reason: "base_lost" });
     // A listener of the first may write again, and must find none of them pending.
-    for (const one of refused.values()) one.result = REFUSED;
-    for (const one of refused.values())
-      this.end(one, REFUSED, one === write ? outcome : consequence);
+    for (const one of refused) one.result = REFUSED;
+    for (const one of refused) this.end(one, REFUSED, one === write ? outcome : consequence);
   }
 
   private end(write: QueuedWrite, result: Position, outcome: JsonObject | WaggleError): void {
@@ -358,6 +384,7 @@ export class Outbox implements Part {
   ): void {
     write.result = result;
     write.settledAt = Date.now();
+    write.isSettledHere = true;
     const row = outcome instanceof WaggleError ? this.owner.onRefusal?.(write, outcome) : undefined;
     if (this.owner.storage && write.isStored) {
       this.unsaved.results.push(write);

@@ -16,7 +16,7 @@ const RELOAD_TIME = 5_000; // that a tab has to come back for its outbox
 const UNUSED_TIME = 30 * 86_400_000; // after which a copy, a text or an empty outbox is deleted
 
 function contains(history: EpochRange[], { epoch, revision }: Position): boolean {
-  // A reply can precede the news of the epoch that has made it, but a restore skips revisions.
+  // A reply can arrive before the client learns of its new epoch, but a restore skips revisions.
   return history.some(
     (one) =>
       revision <= one.last && (one.epoch === epoch || (one.first > 0 && revision >= one.first)),
@@ -55,25 +55,25 @@ export class Outboxes {
 
   /** A reloaded page continues its outbox. A new one takes all that are free, and continues one. */
   async open(): Promise<void> {
-    const earlier = tabStorage()?.getItem(this.tabKey);
+    const [earlier, ...adopted] = tabStorage()?.getItem(this.tabKey)?.split(" ") ?? [];
     tabStorage()?.removeItem(this.tabKey); // a duplicate of this tab must not wait for it
     await this.readStates();
     let own = earlier ? await this.take(earlier, OWN_LOCK_WAIT) : undefined;
-    const states = own
-      ? []
-      : this.states.toSorted(
-          (a, b) => Math.sign(b.pending) - Math.sign(a.pending) || b.usedAt - a.usedAt,
-        );
-    for (const { id, pending } of states) {
-      const taken = !own || pending > 0 ? await this.take(id) : undefined;
-      own ??= taken;
+    const states = this.states
+      .filter(({ id }) => !own || adopted.includes(id))
+      .sort((a, b) => Math.sign(b.pending) - Math.sign(a.pending) || b.usedAt - a.usedAt);
+    for (const { id, pending, resends } of states) {
+      const taken = pending > 0 || (!own && !resends) ? await this.take(id) : undefined;
+      if (!resends) own ??= taken;
     }
     this.own = own ?? (await this.create());
+    this.own.isOwn = true;
     this.own.save(); // shows that it is in use
     // The copies may include another outbox's write, unless they were stored before it was made.
     const syncedAt = Math.max(0, ...Object.values(this.own.state.journals));
     for (const other of this.all.slice(0, -1))
-      for (const write of other.writes) write.isHidden ||= write.madeAt <= syncedAt;
+      for (const write of other.writes)
+        write.isHidden ||= write.madeAt <= syncedAt || !!other.state.resends;
     const { journals } = this.own.state;
     for (const [name, savedAt] of Object.entries(journals))
       if (savedAt + UNUSED_TIME < this.own.state.usedAt && delete journals[name])
@@ -88,7 +88,13 @@ export class Outboxes {
 
   /** Call it when the page ends. */
   leavePage(): void {
-    tabStorage()?.setItem(this.tabKey, this.own.state.id);
+    tabStorage()?.setItem(
+      this.tabKey,
+      this.all
+        .map(({ state }) => state.id)
+        .reverse()
+        .join(" "),
+    );
     void this.storage.commit();
   }
 
@@ -140,14 +146,15 @@ export class Outboxes {
       settled.filter(({ result }) => result!.revision && !contains(reply.history, result!)),
     );
     const { epoch, last } = reply.history.at(-1)!;
+    if (outbox.state.checkedIn !== epoch) outbox.save();
     outbox.state.checkedIn = epoch;
     outbox.state.latest = { epoch, revision: last };
-    outbox.save();
+    outbox.isChecked = true;
     return reply;
   }
 
   /** Call it regularly while the agent is online. */
-  async tendOthers(epoch: string): Promise<void> {
+  async maintainOthers(epoch: string): Promise<void> {
     for (const other of this.all.slice(0, -1)) {
       if (other.state.checkedIn !== epoch) await this.checkHistory(other);
       await this.storage.saved();

@@ -13,7 +13,8 @@ interface Replayed {
   /** The record, or the revision at which the key was absent. */
   readonly from: JsonObject | number;
   held: Typed | undefined;
-  isPending: boolean;
+  /** The writes are settled in order. */
+  last: QueuedWrite;
 }
 
 function isShown({ result, isHidden }: QueuedWrite): boolean {
@@ -48,16 +49,16 @@ export class PendingView {
     if (view?.from !== from) {
       const writes = this.after(key, record ? Number(record.version) : revision).filter(isShown);
       if (writes.length === 0) return record;
-      this.replayed.set(key, (view = { from, held: typedOf(record), isPending: false }));
+      this.replayed.set(key, (view = { from, held: typedOf(record), last: writes[0]! }));
       for (const write of writes) this.apply(view, key, write);
     }
-    const { held, isPending } = view;
+    const { held, last } = view;
     if (!held || held.type === "detached") return held && record;
     return {
       key,
       version: record?.version ?? 0,
       ...held,
-      pending: isPending,
+      pending: !last.result,
       replayed: true,
     } as JsonObject;
   }
@@ -79,8 +80,9 @@ export class PendingView {
   onChange(write: QueuedWrite): void {
     for (const key of write.keys) {
       const view = this.replayed.get(key);
-      if (write.result || write.outbox !== this.outboxes.own) this.replayed.delete(key);
-      else if (view && isShown(write)) this.apply(view, key, write);
+      const changesPast = write.result && (write.isHidden || write.result.revision === 0);
+      if (changesPast || write.outbox !== this.outboxes.own) this.replayed.delete(key);
+      else if (view && !write.result && !write.isHidden) this.apply(view, key, write);
       for (const listener of this.listeners) listener(key);
     }
   }
@@ -99,6 +101,6 @@ export class PendingView {
   private apply(view: Replayed, key: string, write: QueuedWrite): void {
     const entry = write.entries[write.keys.indexOf(key)]!;
     view.held = replay(view.held, String(entry.op), entry);
-    view.isPending ||= !write.result;
+    view.last = write;
   }
 }

@@ -18,27 +18,27 @@ export interface StoredWrite {
   readonly args: JsonObject;
   /** What its author had seen of each key; see docs/clients/http-members.md. */
   readonly bases: JsonObject[];
-  /** The unsettled write that its positions count on. */
+  /** The unsettled write that its positions depend on. */
   after?: number | undefined;
   /** Where it had committed before a restore. */
   lostAt?: string | undefined;
 }
 
 /** Knows whether anyone waits for it. If nobody does, its rejection does not count as unhandled. */
-export class Moment<T> extends Promise<T> {
+export class TrackedPromise<T> extends Promise<T> {
   isAwaited = false;
   declare resolve: (value: T) => void;
   declare reject: (error: unknown) => void;
 
-  static create<T>(): Moment<T> {
-    const { promise, resolve, reject } = Moment.withResolvers<T>();
-    const moment = promise as Moment<T>;
-    moment.resolve = resolve;
-    moment.reject = (error) => {
-      void Promise.prototype.then.call(moment, undefined, ignore);
+  static create<T>(): TrackedPromise<T> {
+    const { promise, resolve, reject } = TrackedPromise.withResolvers<T>();
+    const tracked = promise as TrackedPromise<T>;
+    tracked.resolve = resolve;
+    tracked.reject = (error) => {
+      void Promise.prototype.then.call(tracked, undefined, ignore);
       reject(error);
     };
-    return moment;
+    return tracked;
   }
 
   static override get [Symbol.species](): PromiseConstructor {
@@ -52,6 +52,11 @@ export class Moment<T> extends Promise<T> {
     this.isAwaited = true;
     return super.then(onValue, onError);
   }
+}
+
+export interface Moments {
+  stored: TrackedPromise<void>;
+  settled: TrackedPromise<JsonObject>;
 }
 
 /** The calls of a group, or the call itself if it names a key. */
@@ -78,7 +83,9 @@ export class QueuedWrite implements StoredWrite {
   isStored = false;
   /** Set once it is settled. The revision is 0 if it was refused. */
   result: Position | undefined;
-  settledAt: number | undefined;
+  settledAt = 0;
+  /** This process has got its result. */
+  isSettledHere = false;
   /** The membership that was online when it was made. */
   madeIn: Session | undefined;
   /** Local copies do not show it before it has committed. */
@@ -87,7 +94,7 @@ export class QueuedWrite implements StoredWrite {
   onRefusal: ((error: WaggleError) => void) | undefined;
   private listeners: (() => void)[] | undefined;
   /** Only a write that the application has made in this process has these. */
-  moments: { stored: Moment<void>; settled: Moment<JsonObject> } | undefined;
+  moments: Moments | undefined;
 
   constructor(
     readonly outbox: Outbox,
@@ -108,8 +115,14 @@ export class QueuedWrite implements StoredWrite {
     return this.entries.filter(hasPosition).map(({ key }) => key as string);
   }
 
+  /** Whether it replaces the whole value of one of its keys. */
+  overwrites(key: string): boolean {
+    const { op, field, beside } = this.entries[this.keys.indexOf(key)]!;
+    return (op === "put" || op === "delete") && field === undefined && !beside;
+  }
+
   /** True if the agent has been online since it was made. */
-  isPrompt({ latest, unreachableAt }: Membership): boolean {
+  wasAlwaysOnline({ latest, unreachableAt }: Membership): boolean {
     return this.madeIn !== undefined && this.madeIn === latest && unreachableAt < this.madeAt;
   }
 

@@ -25,7 +25,7 @@ interface Refusal {
 
 function obstacleOf({ op, args }: StoredWrite): string | undefined {
   if (entriesOf(op, args).some(hasPosition))
-    return "its positions count on other writes; edit the current value instead";
+    return "its positions depend on other writes; edit the current value instead";
   return op === "clear" || op === "purge"
     ? "it would also erase what was written since"
     : undefined;
@@ -124,6 +124,7 @@ export class RefusedWrites {
     const chosen = refusals.filter(({ write }) => !obstacleOf(write));
     if (chosen.length === 0) return chosen;
     const outbox = await this.outboxes.create();
+    outbox.state.resends = true;
     const writes = chosen.map(({ key, write }) => outbox.add(write, [key]));
     for (const write of writes) write.isHidden = true;
     const error = await this.storage.saved();

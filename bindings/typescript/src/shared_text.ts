@@ -12,7 +12,7 @@ import { isTemporary, Rejected, Unavailable, type WaggleError } from "./errors.j
 import type { Journal } from "./journal.js";
 import { type JsonObject, wellFormed } from "./json.js";
 import type { Outbox } from "./outbox.js";
-import { Moment, type QueuedWrite } from "./queued_write.js";
+import { TrackedPromise, type QueuedWrite } from "./queued_write.js";
 import { unknownOutcome } from "./retry.js";
 import { type Span, type Step, TextDraft } from "./text_draft.js";
 import { editBetween, editsBetween, moveIndex, splitsPair, type TextEdit } from "./text_edits.js";
@@ -65,7 +65,7 @@ export class SharedText {
   /** The own writes that the server's text may lack, in order. */
   private writes: QueuedWrite[] = [];
   private readonly lifetime: Scope;
-  private readonly arrival = Moment.create<void>();
+  private readonly arrival = TrackedPromise.create<void>();
   private refusal: WaggleError | undefined; // of an edit since the text was last saved
   private opening: Promise<void> | undefined;
   private closing: Promise<void> | undefined;
@@ -110,7 +110,6 @@ export class SharedText {
   /** Waits until all edits are settled, however long an outage lasts. Throws if one is refused. */
   async saved(): Promise<void> {
     const { closed } = this.owner.connection;
-    if (!this.pending) return;
     while (this.pending && !closed.aborted) await abortable(this.settled(), closed).catch(ignore);
     if (this.refusal) throw this.refusal;
     if (this.pending)
@@ -119,8 +118,10 @@ export class SharedText {
 
   /** Stops following. It waits like saved(), unless the edits are in a storage. */
   async close(): Promise<void> {
+    if (this.closing) return this.closing;
     this.isOpen = false;
-    this.closing ??= (this.owner.journal?.saved() ?? this.saved()).finally(() => {
+    const saving = this.owner.journal?.saved() ?? (this.pending ? this.saved() : Promise.resolve());
+    this.closing = saving.finally(() => {
       this.lifetime.abort(new Unavailable(`the shared text '${this.key}' is closed`));
       this.owner.journal?.close();
       this.owner.onClose(parseCursor(this.progress.base));
@@ -151,7 +152,7 @@ export class SharedText {
       void this.follow();
       if (journal && !isOnline())
         throw new Unavailable(
-          `'${this.key}' has queued writes that were made without its SharedText; open it when they are settled`,
+          `'${this.key}' was changed without its SharedText; open it when the agent is online`,
         );
       const { timeout, link } = connection;
       const silent = () =>
@@ -167,7 +168,7 @@ export class SharedText {
     }
   }
 
-  /** Returns false if the outbox has a write of the key that the draft lacks. */
+  /** Returns false unless the draft and the outbox have the same writes of the key. */
   private async restore(): Promise<boolean> {
     const { journal, outbox } = this.owner;
     const snapshot = () => ({
@@ -177,12 +178,18 @@ export class SharedText {
     });
     for (const entry of (await journal?.load(snapshot)) ?? []) this.take(entry);
     if (journal?.isBorrowed) this.replace(this.draft.stored, this.progress.cursor);
+    // Its edits may have been refused while it was closed.
+    const known = new Map(outbox.writesOf(this.key).map((write) => [write.number, write]));
+    const refused = this.draft.ownEdits.find((number) => known.get(number)?.result?.revision === 0);
+    if (refused) this.update(() => this.draft.undo(refused));
     const { revision } = parseCursor(this.progress.cursor ?? FROM_START);
     this.writes = outbox
       .writesOf(this.key)
       .filter(({ result }) => (result?.revision ?? Infinity) > revision);
     for (const write of this.writes) if (!write.result) this.watch(write);
-    const isComplete = this.writes.every(({ number }) => number <= this.progress.last);
+    const isComplete =
+      this.writes.every(({ number }) => number <= this.progress.last) &&
+      this.draft.ownEdits.every((number) => known.has(number));
     if (!isComplete) this.progress.cursor = undefined;
     return isComplete;
   }

@@ -1,4 +1,4 @@
-// An agent's durable rows. What its parts change meanwhile goes into one commit.
+// An agent's durable rows. Concurrent changes share one commit.
 
 import { backOff } from "./cancellation.js";
 import { Unavailable, type WaggleError } from "./errors.js";

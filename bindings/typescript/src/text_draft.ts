@@ -85,6 +85,12 @@ export class TextDraft {
     return this.spans.reduce((first, { insert }) => Math.min(first, insert ?? first), Infinity);
   }
 
+  /** The numbers of the own writes that the server's text may lack, in order. */
+  get ownEdits(): number[] {
+    const numbers = this.spans.flatMap(({ insert, erase }) => [insert ?? [], erase ?? []].flat());
+    return numbers.sort((a, b) => a - b);
+  }
+
   /** Converts an index of the value to scalar values. */
   positionOf(index: number): number {
     return sizeOfAll(this.spans.slice(0, this.split(index, isShown)).filter(isShown));

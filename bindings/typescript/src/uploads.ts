@@ -19,6 +19,14 @@ const BYTES_PER_CHARACTER_MAX = 6; // of an escape in JSON
 /** Node's read streams are async iterables. */
 export type ByteSource = Blob | ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
 
+export function isByteSource(value: unknown): value is ByteSource {
+  return (
+    value instanceof Blob ||
+    value instanceof ReadableStream ||
+    Symbol.asyncIterator in Object(value)
+  );
+}
+
 /** The bytes of a value, and their content type. */
 interface Content {
   source: ByteSource;
@@ -29,8 +37,7 @@ interface Content {
 type Query = { key: string; type: string; upload: string };
 
 function binaryContent(value: unknown, type = "bytes"): Content | undefined {
-  if (value instanceof Blob || value instanceof ReadableStream) return { source: value, type };
-  if (Symbol.asyncIterator in Object(value)) return { source: value as ByteSource, type };
+  if (isByteSource(value)) return { source: value, type };
   const isLarge = value instanceof Uint8Array && value.length > CALL_BYTES_MAX;
   return isLarge ? { source: new Blob([value as Bytes]), type } : undefined;
 }
