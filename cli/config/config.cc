@@ -12,11 +12,12 @@
 #include "base/parse_number.h"
 #include "base/token_bucket.h"
 #include "cli/config/config_digest.h"
-#include "cli/config/config_policy.h"
+#include "cli/config/pattern_hints.h"
 #include "cli/config/schema_file.h"
 #include "cli/config/setters.h"
 #include "coordinator/schedules/schedule_document.h"
 #include "features/presence/limits.h"
+#include "ops/config/section_settings.h"
 #include "ops/config/setting.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"
@@ -461,6 +462,10 @@ Status apply_schedule(const ConfigSection& section, const std::string& path, Con
   return {};
 }
 
+void warn_of_agent_globs(const std::set<AgentId>& agents) {
+  for (const AgentId& agent : agents) warn_if_glob("agent id in a policy or role", agent.value());
+}
+
 Status apply_policy(const ConfigSection& section, const std::string& path, Config& config) {
   ConfigSection inlined = section;
   for (ConfigItem& item : inlined.items)
@@ -475,6 +480,9 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
   if (std::ranges::count(section.items, std::string("prefix"), &ConfigItem::name) == 0)
     return at(path, section.line,
               "this [[policy]] has no prefix; add one, or use prefix = \"\" for all keys");
+  warn_if_glob("policy.prefix", policy.prefix);
+  for (const auto& [agent, weight] : policy.weights) warn_if_glob("policy.weights", agent);
+  warn_of_agent_globs(policy.voters);
   policy.strategy_named =
       std::ranges::count(section.items, std::string("strategy"), &ConfigItem::name) > 0;
   if (const Status added = config.policies.add(std::move(policy)); !added)
@@ -487,6 +495,7 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
 Status apply_role(const ConfigSection& section, const std::string& path, Config& config) {
   NamedRole role;
   if (Status set = apply_items(role_settings(), section, path, role); !set) return set;
+  warn_of_agent_globs(role.role.agents);
   if (const Status added = config.policies.add_role(role.name, std::move(role.role)); !added)
     return at(path, section.line, added.error().text);
   return {};

@@ -36,6 +36,21 @@ class EmbeddedTest(Case):
         self.assertTrue(hive.clear_state("s"))
         self.assertIsNone(hive.get_state_version("s", "seen"))
 
+    def test_a_policy_takes_the_settings_of_the_configuration_file(self):
+        policies = {"tags": {"type": "set", "elements_max": 1}, "here/": {"class": "ephemeral"},
+                    "size": {"check_formats": True, "schema": {"type": "number"}}}
+        self.coordinator = self.enterContext(waggle.SwarmCoordinator(policies=policies))
+        ada = self.join("ada")
+        ada.add("tags", ["a"])
+        self.assertRaises(waggle.WaggleError, ada.add, "tags", ["b"])
+        self.assertRaises(waggle.Rejected, ada.put, "size", "large")
+        self.assertTrue(ada.put("here/ada", 1, ephemeral=True)["ephemeral"])
+        for settings, cause in [({"histroy": 1}, "did you mean.*history"),
+                                ({"history": 65}, "history: expected"),
+                                ({"time_to_live": 5}, "a duration such as")]:
+            with self.assertRaisesRegex(waggle.Rejected, cause):
+                waggle.SwarmCoordinator(policies={"": settings})
+
     def test_a_cursor_resumes_a_delta_only_in_its_own_history(self):
         hive = self.open()
         client = self.coordinator.client("s")

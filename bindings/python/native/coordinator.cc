@@ -13,6 +13,7 @@
 #include "bindings/python/native/support.h"
 #include "coordinator/schedules/schedule_document.h"
 #include "features/realtime/checks.h"
+#include "ops/config/section_settings.h"
 #include "ops/repeated_offers.h"
 #include "ops/value_json.h"
 #include "runtime/coordinator_runtime.h"
@@ -21,16 +22,7 @@ namespace waggle::python {
 namespace {
 
 Policy parse_policy(const Arguments& rule) {
-  Policy policy;
-  policy.prefix = value_or_throw(policy_prefix(rule.text("prefix")));
-  policy.strategy = value_or_throw(strategy_of(rule.text("strategy")));
-  policy.otherwise = value_or_throw(strategy_of(rule.text("otherwise")));
-  policy.quorum.permille = static_cast<std::uint32_t>(rule.natural("quorum_permille"));
-  policy.strategy_named = !rule.flag("default_strategy");
-  policy.detach = rule.flag("detach");
-  if (rule.has("schema"))
-    policy.schema =
-        value_or_throw(JsonSchema::compile(rule.text("schema"), rule.flag("check_formats")));
+  Policy policy = value_or_throw(cli::read_policy(*rule.json().object()));
   value_or_throw(Policies().add(policy));
   return policy;
 }

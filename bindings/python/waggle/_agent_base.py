@@ -52,8 +52,8 @@ def connection_options(coordinator: str | SwarmCoordinator | None, swarm: str | 
     """The options that native agents and clients share. The user's settings are the defaults."""
     options = _native.user_settings()
     if isinstance(coordinator, SwarmCoordinator):
-        # The user's keys are for another coordinator.
-        options.update(key="", coordinator_key="")
+        if coordinator._address is None:  # the user's keys are for another coordinator
+            options.update(key="", coordinator_key="")
         coordinator = coordinator.endpoint
     options["coordinator"] = coordinator or options["coordinator"]
     options["endpoint"] = _native.coordinator_or_default(options["coordinator"])

@@ -1,4 +1,4 @@
-"""Votes among the agents of an embedded coordinator."""
+"""Votes among the agents of an embedded or a running coordinator."""
 
 import time
 from collections.abc import Mapping
@@ -35,9 +35,10 @@ class ConsensusResult:
 class ConsensusManager:
     """Agents vote through `on_proposal`. `swarm_id` defaults to the only swarm with agents."""
 
-    def __init__(self, coordinator: SwarmCoordinator, default_algorithm: str = "quorum", *,
+    def __init__(self, coordinator: SwarmCoordinator | str, default_algorithm: str = "quorum", *,
                  swarm_id: str | None = None) -> None:
-        self.coordinator = coordinator
+        """`coordinator` can be an address, as for StateSynchronizer."""
+        self.coordinator = SwarmCoordinator._of(coordinator)
         self.default_algorithm = default_algorithm
         self.swarm_id = swarm_id
         self._algorithms = dict(_ALGORITHMS)

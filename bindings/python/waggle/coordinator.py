@@ -1,4 +1,4 @@
-"""A coordinator inside this process."""
+"""A coordinator inside this process, or the clients of one that runs elsewhere."""
 
 import json
 import os
@@ -67,9 +67,10 @@ class Client(FileOperations[Reply]):
 class SwarmCoordinator:
     """Starts on first use. Without `data`, its state is kept in memory. Thread-safe.
 
-    `policies` maps key prefixes to resolvers, and `schemas` to the JSON Schemas or pydantic models
-    that their values must match. `check_formats` makes these check dates, UUIDs, email addresses
-    and URIs. `simulations` makes the coordinator the authority of those real-time categories.
+    `policies` maps key prefixes to resolvers, or to the settings of a [[policy]] section, such as
+    {"strategy": "merge", "time_to_live": "1h"}. `schemas` maps them to the JSON Schemas or pydantic
+    models that their values must match. `check_formats` makes these check dates, UUIDs, email
+    addresses and URIs. `simulations` makes it the authority of those real-time categories.
     Registers under the prefixes in `detach` are kept on disk only, and fetched when they are read.
     Each of `schedules` has the settings of a [[schedule]] section in a configuration file.
     It serves this process's user, root, and the Unix users in `allowed_users` ("*" for everyone).
@@ -77,7 +78,7 @@ class SwarmCoordinator:
     """
 
     def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
-                 policies: Mapping[str, ConflictResolver] | None = None,
+                 policies: Mapping[str, ConflictResolver | Mapping[str, Any]] | None = None,
                  schemas: Mapping[str, Mapping[str, Any] | bool | str | type] | None = None,
                  check_formats: bool = False,
                  topology: Literal["mesh", "star"] = "mesh",
@@ -103,9 +104,10 @@ class SwarmCoordinator:
             raise Rejected("check_formats needs schemas")
         self._check_formats = bool(check_formats)
         self._detach = dict.fromkeys([detach] if isinstance(detach, str) else detach, True)
-        for prefix in (*self._schemas, *self._detach):
+        for prefix in (*self._policies, *self._schemas, *self._detach):
             _native.check_policy(to_json(self._policy(prefix)))
         self._server: _native.Coordinator | None = None
+        self._address: str | None = None  # of a coordinator that runs elsewhere
         self._clients: set[_native.Client] = set()
         self._idle: dict[str, list[_native.Client]] = {}
         self._closed_because = ""
@@ -117,6 +119,9 @@ class SwarmCoordinator:
         with self._lock:
             if self._closed_because:
                 raise Unavailable(self._closed_because)
+            if self._address is not None:
+                _lifetime.register(self)
+                return self._address
             if self._server is None:
                 prefixes = {prefix.rstrip("*")
                             for prefix in (*self._policies, *self._schemas, *self._detach)}
@@ -173,7 +178,21 @@ class SwarmCoordinator:
     def __exit__(self, *exception: object) -> None:
         self.close()
 
+    @classmethod
+    def _of(cls, coordinator: "str | SwarmCoordinator") -> "SwarmCoordinator":
+        """Takes an address for the coordinator that runs there."""
+        if isinstance(coordinator, SwarmCoordinator):
+            return coordinator
+        if not isinstance(coordinator, str) or not coordinator:
+            raise Rejected(f"expected a SwarmCoordinator or an address, got {coordinator!r}")
+        remote = cls()
+        remote._address = coordinator
+        return remote
+
     def _configure(self, data: str, resolver: ConflictResolver | None) -> None:
+        if self._address is not None and resolver is not None:
+            raise Rejected("a running coordinator has its own policies; omit conflict_resolver, "
+                           "and add a [[policy]] to its configuration")
         with self._lock:
             data = self._data or data
             current = self._policies.get("", ConflictResolver())
@@ -185,10 +204,13 @@ class SwarmCoordinator:
                 self._policies[""] = resolver
 
     def _policy(self, prefix: str) -> dict[str, Any]:
-        resolver = _applying_to(prefix, self._policies)
-        policy = (resolver or ConflictResolver())._policy(prefix)
-        policy["default_strategy"] = resolver is None
-        policy["detach"] = bool(_applying_to(prefix, self._detach))
+        given = _applying_to(prefix, self._policies) or {}
+        policy = given._policy() if isinstance(given, ConflictResolver) else dict(given)
+        policy["prefix"] = prefix
+        if "schema" in policy:
+            policy["schema"] = schema_text(policy["schema"])
+        if _applying_to(prefix, self._detach):
+            policy["detach"] = True
         if (schema := _applying_to(prefix, self._schemas)) is not None:
             policy.update(schema=schema, check_formats=self._check_formats)
         return policy
@@ -200,10 +222,12 @@ class SwarmCoordinator:
     @contextmanager
     def _lend(self, swarm_id: str) -> Iterator[_native.Client]:
         with self._lock:
-            endpoint = self.endpoint
+            options = {"coordinator": self.endpoint, "swarm": swarm_id}
             idle = self._idle.setdefault(swarm_id, [])
-            client = idle.pop() if idle else _native.Client(
-                to_json({"coordinator": endpoint, "swarm": swarm_id}))
+            if not idle and self._address is not None:
+                settings = _native.user_settings()
+                options = {name: value for name, value in settings.items() if value} | options
+            client = idle.pop() if idle else _native.Client(to_json(options))
             self._clients.add(client)
         try:
             yield client

@@ -133,6 +133,5 @@ class ConflictResolver:
             return "the versions have no common ancestor to merge from; set `otherwise`"
         return None
 
-    def _policy(self, prefix: str = "") -> dict[str, Any]:
-        return {"prefix": prefix, "strategy": self.strategy, "otherwise": self.otherwise,
-                "quorum_permille": round(self.quorum * 1000)}
+    def _policy(self) -> dict[str, Any]:
+        return {"strategy": self.strategy, "otherwise": self.otherwise, "quorum": self.quorum}

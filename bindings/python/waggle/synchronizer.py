@@ -1,4 +1,4 @@
-"""Full and delta synchronization through an embedded coordinator."""
+"""Full and delta synchronization through an embedded or a running coordinator."""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -14,13 +14,17 @@ from .values import value_of
 
 
 class StateSynchronizer:
-    """Create it before the agents, because it configures the coordinator. Thread-safe."""
+    """Create it before the agents, because it configures an embedded coordinator. Thread-safe.
 
-    def __init__(self, coordinator: SwarmCoordinator | None = None,
+    `coordinator` can also be the address of a running one. Keys then come from the user's settings.
+    """
+
+    def __init__(self, coordinator: SwarmCoordinator | str | None = None,
                  memory: MemoryProvider | None = None,
                  conflict_resolver: ConflictResolver | None = None,
                  default_timeout_ms: int = 10_000, *, raise_on_failure: bool = True) -> None:
-        self.coordinator = coordinator or SwarmCoordinator()
+        self.coordinator = (SwarmCoordinator() if coordinator is None
+                            else SwarmCoordinator._of(coordinator))
         self.memory = memory or MemoryProvider()
         self.conflict_resolver = conflict_resolver or ConflictResolver()
         self.default_timeout_ms = default_timeout_ms
@@ -93,7 +97,7 @@ class StateSynchronizer:
         return True
 
     def close(self) -> None:
-        """Closes the coordinator and the memory provider."""
+        """Closes the memory provider, and the coordinator or the connections to it."""
         self.memory.close()
         self.coordinator.close()
 

@@ -1,11 +1,12 @@
-#include "cli/config/config_policy.h"
+#include "ops/config/section_settings.h"
 
 #include <string>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/limits.h"
 #include "base/parse_number.h"
-#include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
 #include "consensus/limits.h"
 #include "coordinator/schedules/cron.h"
@@ -13,6 +14,7 @@
 #include "ops/builders.h"
 #include "ops/config/config_value.h"
 #include "ops/durations.h"
+#include "ops/nearest.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -35,7 +37,6 @@ Status as_voters(const RawValue& raw, std::set<AgentId>& voters) {
     return expected_but("a list of agents such as [\"ada\", \"bob\"]", raw);
   for (const std::string& name : *list) {
     if (const Status shape = check_agent_id(name); !shape) return shape;
-    warn_if_glob("agent id in a policy or role", name);
     voters.insert(AgentId(name));
   }
   return {};
@@ -56,7 +57,6 @@ Status set_prefix(Policy& policy, const RawValue& raw) {
   if (!prefix) return std::unexpected(prefix.error());
   prefix = policy_prefix(*prefix);
   if (!prefix) return std::unexpected(prefix.error());
-  warn_if_glob("policy.prefix", *prefix);
   policy.prefix = *std::move(prefix);
   return {};
 }
@@ -170,7 +170,6 @@ const PolicySetting kPolicySettings[] = {
          const auto votes = parse_number<std::uint32_t>(pair.substr(equals + 1));
          if (equals == std::string::npos || equals == 0 || !votes || *votes > 1'000'000)
            return expected_but("agents with weights up to 1000000, such as [\"queen=3\"]", raw);
-         warn_if_glob("policy.weights", pair.substr(0, equals));
          policy.weights[pair.substr(0, equals)] = *votes;
        }
        return {};
@@ -383,7 +382,39 @@ const SectionSetting<Schedule> kScheduleSettings[] = {
      }},
 };
 
+RawValue raw_value_of(const Json& given) {
+  RawValue raw{std::monostate(), given.dump()};
+  std::int64_t whole = 0;
+  if (given.text() != nullptr) raw.value = *given.text();
+  if (given.boolean() != nullptr) raw.value = *given.boolean();
+  if (given.is_number()) raw.value = parse_number<double>(given.number()->text).value_or(0);
+  if (given.integer(whole)) raw.value = whole;
+  if (given.array() == nullptr ||
+      !std::ranges::all_of(*given.array(), [](const Json& item) { return item.text() != nullptr; }))
+    return raw;
+  auto& texts = raw.value.emplace<std::vector<std::string>>();
+  for (const Json& item : *given.array()) texts.push_back(*item.text());
+  return raw;
+}
+
 }  // namespace
+
+Result<Policy> read_policy(const Json::Object& settings) {
+  std::vector<std::string> names;
+  Policy policy;
+  policy.strategy_named = settings.contains("strategy");
+  for (const PolicySetting& setting : kPolicySettings) {
+    const auto given = settings.find(names.emplace_back(setting.name));
+    if (given == settings.end()) continue;
+    if (const Status set = setting.set(policy, raw_value_of(given->second)); !set)
+      return failed(Code::kRejected, fmt::format("{}: {}", setting.name, set.error().text));
+  }
+  for (const auto& [name, value] : settings)
+    if (!std::ranges::contains(names, name))
+      return failed(Code::kRejected,
+                    fmt::format("a policy has no setting '{}'{}", name, did_you_mean(name, names)));
+  return policy;
+}
 
 std::span<const SectionSetting<Schedule>> schedule_settings() {
   return kScheduleSettings;

@@ -5,7 +5,8 @@
 #include <span>
 #include <string>
 
-#include "cli/config/config.h"
+#include "coordinator/options.h"
+#include "ops/config/config_file.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {
@@ -21,6 +22,8 @@ struct SectionSetting {
 using PolicySetting = SectionSetting<Policy>;
 
 [[nodiscard]] std::span<const PolicySetting> policy_settings();
+// From a JSON object with the same names and values as a [[policy]] section.
+[[nodiscard]] Result<Policy> read_policy(const Json::Object& settings);
 
 // The same of a [[role]] section.
 struct NamedRole {
