@@ -2,7 +2,8 @@ add_subdirectory(arena)
 add_subdirectory(word_count)
 
 # The small ones: each shows one thing and is run by the tests.
-foreach(name IN ITEMS hello_swarm reconnect periodic_sync shared_plan vote_tally notes agent_team)
+foreach(name IN ITEMS hello_swarm reconnect periodic_sync shared_plan vote_tally notes agent_team
+    mirror)
   add_executable(waggle_${name} ${name}.cc)
   target_link_libraries(waggle_${name} PRIVATE waggle)
   waggle_use_precompiled(waggle_pch waggle_${name})

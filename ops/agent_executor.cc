@@ -53,6 +53,19 @@ std::jthread start_alarm(AgentExecutor::Clock::time_point at, std::function<void
 
 }  // namespace
 
+void set_timeout(Command& command, Millis timeout, std::optional<Millis> of_claims) {
+  // A read without a timeout of its own may fetch values for as long as a direct call.
+  if (auto* read = get_if<ReadCommand>(&command); read && read->awaits_transfers && !read->at_least)
+    read->timeout_millis = std::max(read->timeout_millis, timeout.count);
+  if (auto* claim = get_if<ClaimCommand>(&command))
+    claim->timeout = of_claims.value_or(std::max(claim->timeout, timeout));
+}
+
+Status check_direct_call(const Request& request, Role role) {
+  if (role != Role::kObserver || request.operation->effect == Effect::kRead) return {};
+  return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
+}
+
 AgentExecutor::AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis,
                              AgentCallbacks callbacks, AgentHosting& hosting)
     : callbacks_(with_default_callbacks(std::move(callbacks))),
@@ -138,8 +151,9 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   }
   const Path path = path_of(request);
   const bool direct = path == Path::kDirect;
-  if (direct && options_.role == Role::kObserver && request.operation->effect != Effect::kRead)
-    return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
+  if (const Status allowed = direct ? check_direct_call(request, options_.role) : Status();
+      !allowed)
+    return std::unexpected(allowed.error());
   Footprint touched = request.operation->touches(request);
   if (direct) {
     touched.route = Footprint::Route::kDirect;
@@ -304,12 +318,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   auto& entry = requests_.at(id);
   set_request(command, id);
   if (request.attempt) set_attempt(command, *request.attempt);
-  // A read without a timeout of its own may fetch values for as long as a direct call.
-  if (auto* read = get_if<ReadCommand>(&command); read && read->awaits_transfers && !read->at_least)
-    read->timeout_millis = std::max(read->timeout_millis, timeout_millis_);
-  if (auto* claim = get_if<ClaimCommand>(&command))
-    claim->timeout =
-        options_.claim_timeout.value_or(std::max(claim->timeout, Millis{timeout_millis_}));
+  set_timeout(command, Millis{timeout_millis_}, options_.claim_timeout);
   const AnswerTime time = answer_time(command);
   entry.deadline = Clock::now() + std::chrono::milliseconds((time.wait + time.grace).count);
   const bool is_write = is_durable_write(command) || holds_alternative<EphemeralCommand>(command);

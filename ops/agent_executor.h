@@ -50,6 +50,10 @@ struct AgentExit {
   std::set<Key> offers{};      // unsettled, and therefore lost
 };
 
+// Gives the command of a request its agent's timeout, where it needs one.
+void set_timeout(Command& command, Millis timeout, std::optional<Millis> of_claims);
+[[nodiscard]] Status check_direct_call(const Request& request, Role role);
+
 class AgentExecutor {
  public:
   using Clock = std::chrono::steady_clock;

@@ -14,14 +14,14 @@
 #include "protocol/calls/claims.h"
 
 namespace waggle {
-namespace {
 
-// Unlike a thread id, this is never reused.
 std::string this_thread_name() {
   static std::atomic<std::uint64_t> threads{0};
   thread_local const std::uint64_t number = ++threads;
   return fmt::format("~thread-{}", number);
 }
+
+namespace {
 
 ClaimCommand take_command(const ClaimOptions& options) {
   ClaimCommand command;

@@ -151,6 +151,42 @@ Expected<Delivery> AgentDesk::ask(Command command, Deadline deadline, std::strin
   return wait(request, deadline, what);
 }
 
+Expected<RequestId> AgentDesk::await_turn(cli::Footprint touched, Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  if (closed_ || link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
+  const RequestId request = runtime_->next_request();
+  if (scheduler_.admit(request, std::move(touched), handlers_->any())) return request;
+  open_.add(request, {});
+  scheduler_.hold(request, 0, [this, request](Status turn) {
+    if (!turn) return unstarted_.push_back({request, std::move(turn.error())});
+    answer(request, StatusDone());  // any answer will do
+    changed_.notify_all();
+  });
+  start_due_calls();
+  lock.unlock();
+  report_unstarted();
+  return wait(request, deadline, "call()").transform([&](const Delivery&) { return request; });
+}
+
+void AgentDesk::catch_up_now(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  const RequestId request = runtime_->next_request();
+  const auto& answer = open_.add(request, {}).answer;
+  if (runtime_->post(CatchUpCommand{request}))
+    changed_.wait_until(lock, deadline, [&] {
+      return answer || link_.state == LinkState::kLost || link_.state == LinkState::kEnded;
+    });
+  open_.take(request);
+}
+
+void AgentDesk::end_turn(RequestId turn) {
+  std::unique_lock lock(mutex_);
+  scheduler_.finish(turn);
+  start_due_calls();
+  lock.unlock();
+  report_unstarted();
+}
+
 void AgentDesk::withdraw(RequestId request) {
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
@@ -258,6 +294,8 @@ void AgentDesk::deliver(const Delivery& delivery) {
   bool any_unstarted = false;
   {
     const std::lock_guard lock(mutex_);
+    if (const auto* write = find_write(ended_by(delivery)); write != nullptr && write->outcome)
+      *write->outcome = delivery;
     if (const auto* queued = get_if<WriteQueued>(&delivery)) {
       if (auto* const write = find_write(queued->request))
         open_.mark(*write, /*is_write=*/true, /*unqueued=*/false);
@@ -350,14 +388,16 @@ void AgentDesk::expect(RequestId request, std::function<void(const Delivery&)> t
   const std::lock_guard lock(mutex_);
   open_.add(request, {std::move(tell), nullptr});
 }
-Expected<void> AgentDesk::expect_write(RequestId request) {
+Expected<void> AgentDesk::expect_write(RequestId request,
+                                       std::shared_ptr<std::optional<Delivery>> outcome) {
   const std::lock_guard lock(mutex_);
   if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
   if (open_.writes() >= limits::kOutboxEntries)
     return failure(
         StatusCode::kOverloaded,
         fmt::format("{} writes are already pending; wait for them to settle", open_.writes()));
-  open_.mark(open_.add(request, {}), /*is_write=*/true, /*unqueued=*/true);
+  open_.mark(open_.add(request, {.tell = {}, .answer = {}, .outcome = std::move(outcome)}),
+             /*is_write=*/true, /*unqueued=*/true);
   return {};
 }
 

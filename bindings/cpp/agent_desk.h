@@ -71,7 +71,9 @@ class AgentDesk {
   // goes to it as a callback.
   void expect(RequestId request, std::function<void(const Delivery&)> tell = {});
   // Failures: kOverloaded when limits::kOutboxEntries writes are not answered yet.
-  [[nodiscard]] Expected<void> expect_write(RequestId request);
+  // `outcome`, if given, gets the delivery that settles the write.
+  [[nodiscard]] Expected<void> expect_write(RequestId request,
+                                            std::shared_ptr<std::optional<Delivery>> outcome = {});
   // Posts the command when its turn has come. If too many wait, returns refuse(). For
   // `captured_bytes`, see AgentRuntime::post().
   [[nodiscard]] Expected<void> post(RequestId request, Command command,
@@ -79,6 +81,11 @@ class AgentDesk {
   // Posts a command and waits for its answer. It fails like post() and wait().
   [[nodiscard]] Expected<Delivery> ask(Command command, Deadline deadline, std::string_view what,
                                        const std::stop_token& stop = {});
+  // For a direct call: waits for the earlier calls that it overlaps, and holds up the later ones
+  // until end_turn(). catch_up_now() passes those.
+  [[nodiscard]] Expected<RequestId> await_turn(cli::Footprint touched, Deadline deadline);
+  void catch_up_now(Deadline deadline);
+  void end_turn(RequestId turn);
   // Ends the wait of a posted request, unless it has been answered.
   void withdraw(RequestId request);
   // Forgets a request that could not be posted, and fails with kOverloaded.
@@ -142,6 +149,7 @@ class AgentDesk {
     Key key{};                         // of a write: its first
     bool ephemeral = false;
     bool keeps_claim = false;  // see keeps_task_claim()
+    std::shared_ptr<std::optional<Delivery>> outcome{};
   };
   using Requests = cli::OpenRequests<Caller>;
 

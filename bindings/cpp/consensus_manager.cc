@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <waggle/agent.h>
 #include <waggle/consensus.h>
+#include <waggle/state_synchronizer.h>
 
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/proposal_view.h"
@@ -24,6 +25,7 @@ using std::chrono::steady_clock;
 constexpr milliseconds kAnswer = std::chrono::seconds(10);
 constexpr milliseconds kGrace = std::chrono::seconds(5);  // for the outcome behind its time
 constexpr milliseconds kLook(5);
+constexpr milliseconds kRemoteLook(50);
 
 const std::map<std::string, VotingRule, std::less<>>& built_in() {
   static const std::map<std::string, VotingRule, std::less<>> kRules = {
@@ -203,7 +205,9 @@ void ProposalAnswers::ask(SwarmAgent& agent, ProposalView proposal, std::size_t 
 
 // ---- the manager -------------------------------------------------------------------------------
 
-ConsensusManager::ConsensusManager(SwarmAgent& agent) : agent_(agent), algorithms_(built_in()) {}
+ConsensusManager::ConsensusManager(SwarmAgent& agent) : agent_(&agent), algorithms_(built_in()) {}
+ConsensusManager::ConsensusManager(StateSynchronizer& synchronizer, std::string swarm)
+    : synchronizer_(&synchronizer), swarm_(std::move(swarm)), algorithms_(built_in()) {}
 ConsensusManager::~ConsensusManager() = default;
 
 Expected<WriteResult> ConsensusManager::put(
@@ -216,7 +220,17 @@ Expected<WriteResult> ConsensusManager::put(
     group.put(key, text);
   }
   for (const auto& [name, value] : metadata) group.metadata(name, value);
-  return agent_.commit(group, kAnswer);
+  return commit(group);
+}
+
+Expected<WriteResult> ConsensusManager::commit(const WriteGroup& group) const {
+  return agent_ != nullptr ? agent_->commit(group, kAnswer) : synchronizer_->write(swarm_, group);
+}
+
+Expected<std::string> ConsensusManager::own_vote_key(std::string_view id) const {
+  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
+  if (agent_ == nullptr) return failure(StatusCode::kRejected, "only an agent's manager can vote");
+  return vote_key(id, AgentId(agent_->id())).value();
 }
 
 Expected<std::string> ConsensusManager::propose(const ProposalDraft& proposal,
@@ -267,35 +281,38 @@ Expected<ProposalView> ConsensusManager::request_consensus(const ProposalDraft& 
 
 Expected<void> ConsensusManager::record_vote(std::string_view id, Vote vote,
                                              const std::map<std::string, std::string>& metadata) {
-  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
-  return without_value(
-      put(vote_key(id, AgentId(agent_.id())).value(), name_of(vote), false, metadata));
+  return without_value(own_vote_key(id).and_then(
+      [&](const std::string& key) { return put(key, name_of(vote), false, metadata); }));
 }
 
 Expected<void> ConsensusManager::record_choice(std::string_view id,
                                                const std::vector<std::string>& options,
                                                const std::map<std::string, std::string>& metadata) {
-  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
   const Register value = choice_value(options);
-  return without_value(put(vote_key(id, AgentId(agent_.id())).value(), value.bytes,
-                           value.content == ContentType::kJson, metadata));
+  return without_value(own_vote_key(id).and_then([&](const std::string& key) {
+    return put(key, value.bytes, value.content == ContentType::kJson, metadata);
+  }));
 }
 
 Expected<void> ConsensusManager::cancel(std::string_view id) {
   if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
-  return without_value(agent_.commit(WriteGroup().erase(proposal_key(id).value()), kAnswer));
+  return without_value(commit(WriteGroup().erase(proposal_key(id).value())));
 }
 
 Expected<ProposalView> ConsensusManager::proposal(std::string_view id) const {
   if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
-  Expected<StateItem> item = agent_.get(proposal_key(id).value());
+  const std::string key = proposal_key(id).value();
+  Expected<StateItem> item =
+      agent_ != nullptr ? agent_->get(key) : synchronizer_->get_state(swarm_, key);
   if (!item) return std::unexpected(std::move(item.error()));
   if (std::optional<ProposalView> view = view_of(*item)) return *std::move(view);
   return failure(StatusCode::kNotFound, fmt::format("there is no proposal '{}'", id));
 }
 
 Expected<std::vector<ProposalView>> ConsensusManager::open_proposals() const {
-  Expected<ItemList> list = agent_.list(fmt::format("{}*", kProposalKeys));
+  const std::string glob = fmt::format("{}*", kProposalKeys);
+  Expected<ItemList> list =
+      agent_ != nullptr ? agent_->list(glob) : synchronizer_->list_state(swarm_, glob);
   if (!list) return std::unexpected(std::move(list.error()));
   std::vector<ProposalView> open;
   for (const StateItem& item : list->items)
@@ -308,7 +325,7 @@ Expected<std::vector<ProposalView>> ConsensusManager::open_proposals() const {
 Expected<ProposalView> ConsensusManager::wait_decided(std::string_view id,
                                                       milliseconds timeout) const {
   const auto deadline = steady_clock::now() + bounded(timeout);
-  while (true) {
+  for (milliseconds pause = kLook;; pause = std::min(2 * pause, agent_ ? kLook : kRemoteLook)) {
     Expected<ProposalView> view = proposal(id);
     // Until the copy has what was just committed.
     const bool absent = !view && view.error().code == StatusCode::kNotFound;
@@ -317,7 +334,7 @@ Expected<ProposalView> ConsensusManager::wait_decided(std::string_view id,
       if (absent) return view;
       return failure(StatusCode::kTimeout, fmt::format("the proposal '{}' is still open", id));
     }
-    std::this_thread::sleep_for(kLook);
+    std::this_thread::sleep_for(pause);
   }
 }
 

@@ -31,6 +31,7 @@
 #include "protocol/shape.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/health_checks.h"
+#include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/blocked_signals.h"
 #include "runtime/io/watched_files.h"
 #include "runtime/patch_key.h"
@@ -156,6 +157,7 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     policy.min_voters = rule.min_voters;
     policy.claim_grace_millis = rule.claim_grace.count();
     policy.sealed = rule.sealed;
+    policy.signed_writes = rule.signed_writes;
     policy.detach = rule.detach;
     if (Status set = set_validation(rule, policy); !set) return std::unexpected(set.error());
     if (policy.uses(Strategy::kCustom) && !policy.merger.empty() &&
@@ -271,6 +273,13 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
   if (!runtime) return failure_of(runtime);
   auto parts = std::make_unique<Parts>();
   parts->runtime = std::move(*runtime);
+  parts->endpoint = parts->runtime->endpoint();
+  parts->level = parts->runtime->level();
+  parts->clients.emplace(cli::ClientOptions{
+      .coordinator = parts->endpoint,
+      .swarm = {},
+      .timeout_millis = kAnswerMillis,
+      .open_port = [&open = *parts->runtime](const SwarmId&) { return open.local_port(); }});
   if (config.beacon) {
     auto beacon =
         start_beacon(parts->runtime->endpoint(), parts->runtime->fingerprint(), config.beacon_port);
@@ -295,6 +304,25 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
   return std::unique_ptr<StateSynchronizer>(new StateSynchronizer(std::move(parts)));
 }
 
+Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::connect(
+    const CoordinatorAddress& address) {
+  Result<std::vector<std::string>> group_keys = group_keys_or_default(address.group_keys);
+  if (!group_keys) return failure_of(group_keys);
+  auto parts = std::make_unique<Parts>();
+  parts->endpoint = coordinator_or_default(address.coordinator);
+  parts->clients.emplace(cli::ClientOptions{address.coordinator,
+                                            {},
+                                            bounded(address.timeout).count(),
+                                            address.key,
+                                            address.coordinator_key,
+                                            *std::move(group_keys)});
+  const Expected<Level> level = parts->with_client<Level>(
+      "default", "connect()", [](RequestClient& client) { return client.welcome().level; });
+  if (!level) return std::unexpected(level.error());
+  parts->level = *level;
+  return std::unique_ptr<StateSynchronizer>(new StateSynchronizer(std::move(parts)));
+}
+
 StateSynchronizer::StateSynchronizer(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 StateSynchronizer::~StateSynchronizer() {
   if (!parts_->exit_hook.release()) std::ignore = parts_.release();
@@ -306,28 +334,38 @@ Expected<void> StateSynchronizer::Parts::check_thread(std::string_view call) con
   return may_block(call);
 }
 
+Expected<void> StateSynchronizer::Parts::check_running() {
+  const std::lock_guard lock(mutex);
+  if (!stopped) return {};
+  return failure(StatusCode::kUnavailable,
+                 ended ? "the synchronizer was stopped" : "it ended: " + ended.error().text);
+}
+
 Expected<void> StateSynchronizer::stop() {
   if (Expected<void> may = parts_->check_thread("stop()"); !may) return may;
   parts_->stop();
+  parts_->clients->close_idle();
   const std::lock_guard lock(parts_->mutex);
-  parts_->swarms.clear();
+  parts_->stopped = true;
   if (!parts_->ended) return failure_of(parts_->ended);
   return {};
 }
 
 Expected<void> StateSynchronizer::reload_keys() {
+  if (!parts_->runtime)
+    return failure(StatusCode::kRejected, "a coordinator in another process reloads its own keys");
   if (Status read = parts_->runtime->reload(); !read) return failure_of(read);
   return {};
 }
 
 std::string StateSynchronizer::endpoint() const {
-  return parts_->runtime->endpoint();
+  return parts_->endpoint;
 }
 Durability StateSynchronizer::durability() const {
-  return static_cast<Durability>(parts_->runtime->level());
+  return static_cast<Durability>(parts_->level);
 }
 std::string StateSynchronizer::notice() const {
-  return parts_->runtime->notice();
+  return parts_->runtime ? parts_->runtime->notice() : std::string();
 }
 
 // ---- full synchronisation ----------------------------------------------------------------------
@@ -399,24 +437,6 @@ Expected<WriteResult> StateSynchronizer::Parts::write(
   return checked(std::move(result));
 }
 
-Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
-                                                    const StateVersion& since) {
-  const Expected<RequestClient::Delta> delta =
-      parts_->with_client<RequestClient::Delta>(swarm, "delta_sync()", [&](RequestClient& client) {
-        return client.delta(to_cursor(since), {}, true, kAnswerMillis);
-      });
-  if (!delta) return std::unexpected(delta.error());
-  DeltaResult result;
-  result.from = since;
-  result.to = to_version(delta->to);
-  result.snapshot = delta->snapshot;
-  result.text = delta->text;
-  result.changes = to_items(delta->changes);
-  result.bytes = delta->bytes;
-  parts_->unloaded.note(swarm, result.changes);
-  return result;
-}
-
 Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const std::string& key,
                                                  std::uint64_t at_least) {
   return parts_->unloaded.load(
@@ -440,7 +460,7 @@ Expected<StateItem> StateSynchronizer::get_stream(const std::string& swarm, cons
     Expected<StateItem> item = parts_->find(swarm, key);
     if (!item) return item;
     item = parts_->with_client<StateItem>(swarm, "get_stream()", [&](RequestClient& client) {
-      return copy_value(*std::move(item), out, /*has_group_keys=*/false,
+      return copy_value(*std::move(item), out, client.sealing().keys() != nullptr,
                         [&](const Stub& stub, const ValueSink& sink) {
                           return client.read_value(Key(key), stub, attempts.watch(sink),
                                                    kAnswerMillis);

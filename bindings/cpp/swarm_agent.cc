@@ -15,7 +15,6 @@
 #include "bindings/cpp/subscription_options.h"
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "ops/agent_events.h"
-#include "ops/config/client_settings.h"
 #include "protocol/decision_keys.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"
@@ -100,12 +99,9 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.coordinator = config.coordinator;
   options.key = config.key;
   options.coordinator_key = config.coordinator_key;
-  options.group_keys = config.group_keys;
-  if (options.group_keys.empty()) {
-    Result<cli::ClientSettings> settings = cli::load_client_settings();
-    if (!settings) return failure_of(settings);
-    options.group_keys = std::move(settings->group_keys);
-  }
+  Result<std::vector<std::string>> group_keys = group_keys_or_default(config.group_keys);
+  if (!group_keys) return failure_of(group_keys);
+  options.group_keys = *std::move(group_keys);
   options.store_key = config.store_key;
   options.swarm = SwarmId(config.swarm);
   options.agent = AgentId(config.agent);
@@ -126,7 +122,10 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
                    .swarm = config.swarm,
                    .key = config.key,
                    .coordinator_key = config.coordinator_key,
+                   .group_keys = options.group_keys,
                    .acts_for = options.agent};
+  parts->clients.emplace(parts->direct);
+  parts->role = options.role;
   parts->partial = options.partial.has_value();
   parts->drain_timeout = config.drain_timeout;
   parts->claim_timeout = Millis{bounded(config.claim_timeout).count()};

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 
 #include "agent/answer_time.h"
 #include "bindings/cpp/agent_desk.h"
+#include "bindings/cpp/client_pool.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/exit_hook.h"
 #include "ops/client_executor.h"
@@ -39,14 +41,19 @@ inline constexpr std::chrono::milliseconds kOwnTime = std::chrono::seconds(30);
          std::max(std::chrono::milliseconds(time.grace.count), kOwnTime);
 }
 
+// The default caller of a claim. Unlike a thread id, it is never reused.
+[[nodiscard]] std::string this_thread_name();
+
 struct SwarmAgent::Parts {
   static constexpr std::chrono::milliseconds kUploadSilence = std::chrono::seconds(10);
 
   ExitHook exit_hook;
   std::shared_ptr<AgentDesk> desk;
   std::string id;
-  cli::ClientOptions direct;  // for what only the coordinator knows
-  bool batches = false;       // in interval mode
+  cli::ClientOptions direct;          // for what only the coordinator knows
+  std::optional<ClientPool> clients;  // with those options
+  Role role = Role::kMember;
+  bool batches = false;  // in interval mode
   bool has_group_keys = false;
   bool partial = false;
   std::chrono::milliseconds drain_timeout{0};
@@ -66,6 +73,11 @@ struct SwarmAgent::Parts {
   [[nodiscard]] Expected<WriteResult> commit(const WriteGroup& group,
                                              std::chrono::milliseconds timeout,
                                              const std::stop_token& stop = {});
+  // The two ways in which a row of the operation table runs.
+  [[nodiscard]] Expected<cli::Reply> call_core(cli::Request& request,
+                                               std::chrono::milliseconds timeout);
+  [[nodiscard]] Expected<cli::Reply> call_directly(const cli::Request& request,
+                                                   std::chrono::milliseconds timeout);
   // Posts a command and waits for its answer.
   [[nodiscard]] Expected<Delivery> ask(Command command, std::chrono::milliseconds time,
                                        std::string_view what, const std::stop_token& stop = {}) {

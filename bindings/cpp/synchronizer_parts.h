@@ -1,13 +1,14 @@
 #pragma once
 
-// What a StateSynchronizer is made of: a coordinator on a thread of its own, and clients of it.
+// What a StateSynchronizer is made of: clients of a coordinator, and unless that runs elsewhere,
+// the coordinator on a thread of its own.
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -16,6 +17,7 @@
 
 #include <waggle/state_synchronizer.h>
 
+#include "bindings/cpp/client_pool.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/exit_hook.h"
 #include "bindings/cpp/large_values.h"
@@ -25,23 +27,21 @@
 
 namespace waggle {
 
-// For an answer of a coordinator in the same process, on a busy machine.
+// For an answer of the coordinator, on a busy machine.
 inline constexpr std::int64_t kAnswerMillis = 30'000;
 
 struct StateSynchronizer::Parts {
   ExitHook exit_hook;
   UnloadedValues unloaded;
-  std::unique_ptr<CoordinatorRuntime> runtime;
+  std::unique_ptr<CoordinatorRuntime> runtime;  // null after connect()
+  std::optional<ClientPool> clients;
+  std::string endpoint;
+  Level level = Level::kNone;
   std::thread thread;
   std::atomic<std::thread::id> running_on;  // `thread`, while it runs the coordinator
 
   std::mutex mutex;  // guards what follows
   std::unique_ptr<Beacon> beacon;
-  struct Swarm {
-    std::vector<std::unique_ptr<RequestClient>> idle;
-    Cursor known;  // the newest state that any of its calls was told of: what the next writes see
-  };
-  std::map<std::string, Swarm> swarms;
   bool stopped = false;
   Status ended;  // of run(), once stopped
 
@@ -52,17 +52,16 @@ struct StateSynchronizer::Parts {
   }
   // Returns once the coordinator's thread has ended.
   void stop() {
-    runtime->stop();
+    if (runtime) runtime->stop();
     const std::lock_guard lock(joining);
     if (thread.joinable()) thread.join();
   }
-
-  static constexpr std::size_t kIdleClients = 8;  // kept for each swarm
 
   // Runs `use` with a client of that swarm: one that is idle, or a new one. `what` names the call.
   template <typename T>
   [[nodiscard]] Expected<T> with_client(const std::string& swarm, std::string_view what,
                                         const std::function<Result<T>(RequestClient&)>& use);
+  [[nodiscard]] Expected<void> check_running();
   [[nodiscard]] Expected<QueryResult> query(const std::string& swarm, std::string_view what,
                                             const Ask& ask);
   // These two return only the stub of a large value.
@@ -87,36 +86,8 @@ Expected<T> StateSynchronizer::Parts::with_client(
     const std::function<Result<T>(RequestClient&)>& use) {
   if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
   if (Expected<void> may = check_thread(what); !may) return std::unexpected(std::move(may.error()));
-  std::unique_ptr<RequestClient> client;
-  Cursor known;
-  {
-    const std::lock_guard lock(mutex);
-    if (stopped)
-      return failure(StatusCode::kUnavailable,
-                     ended ? "the synchronizer was stopped" : "it ended: " + ended.error().text);
-    if (const auto found = swarms.find(swarm); found != swarms.end()) {
-      known = found->second.known;
-      if (std::vector<std::unique_ptr<RequestClient>>& idle = found->second.idle; !idle.empty()) {
-        client = std::move(idle.back());
-        idle.pop_back();
-      }
-    }
-  }
-  if (!client) {
-    Result<std::unique_ptr<RequestClient>> opened =
-        RequestClient::over(runtime->local_port(), SwarmId(swarm), kAnswerMillis);
-    if (!opened) return failure_of(opened);
-    client = std::move(*opened);
-  }
-  client->learn(known);
-  Result<T> result = use(*client);
-  {
-    const std::lock_guard lock(mutex);
-    Swarm& here = swarms[swarm];
-    const Cursor& told = client->known();
-    if (told.epoch != here.known.epoch || told.revision > here.known.revision) here.known = told;
-    if (!stopped && here.idle.size() < kIdleClients) here.idle.push_back(std::move(client));
-  }
+  if (Expected<void> may = check_running(); !may) return std::unexpected(std::move(may.error()));
+  Result<T> result = clients->use(swarm, use);
   if (!result) return failure_of(result);
   return std::move(*result);
 }

@@ -487,6 +487,12 @@ class SwarmAgent {
   // Failures: kNotFound; kRejected if the named write cannot be sent again.
   Expected<std::vector<KeptWrite>> resend_refused(std::optional<std::uint64_t> number = {});
 
+  // ---- any operation of docs/reference/operations.md, such as "revert" or "health"
+  // Takes a JSON object, waits, and returns the JSON reply. It keeps its order with other calls. A
+  // refusal is a Failure with `reply_json`. After kTimeout, a queued write stays on its way.
+  Expected<std::string> call(std::string_view operation, std::string_view arguments_json = "{}",
+                             std::chrono::milliseconds timeout = std::chrono::seconds(10));
+
   // ---- the link
   // Pulls what is missing now, whatever the broadcast says.
   [[nodiscard]] Expected<CatchUpReport> catch_up(std::chrono::milliseconds timeout);

@@ -24,7 +24,9 @@
 
 namespace waggle {
 
+class StateSynchronizer;
 class SwarmAgent;
+class WriteGroup;
 
 enum class Vote : std::uint8_t { kFor, kAgainst, kAbstain };
 [[nodiscard]] std::string_view name_of(Vote vote);
@@ -128,6 +130,9 @@ class ConsensusManager {
  public:
   // Borrows the agent, which has to live as long.
   explicit ConsensusManager(SwarmAgent& agent);
+  // Proposes without being a member, so it cannot vote. It borrows the synchronizer, which may be
+  // embedded or connected to an address.
+  ConsensusManager(StateSynchronizer& synchronizer, std::string swarm);
   ~ConsensusManager();
   ConsensusManager(const ConsensusManager&) = delete;
   ConsensusManager& operator=(const ConsensusManager&) = delete;
@@ -177,8 +182,12 @@ class ConsensusManager {
  private:
   [[nodiscard]] Expected<WriteResult> put(const std::string& key, std::string_view text, bool json,
                                           const std::map<std::string, std::string>& metadata) const;
+  [[nodiscard]] Expected<WriteResult> commit(const WriteGroup& group) const;
+  [[nodiscard]] Expected<std::string> own_vote_key(std::string_view id) const;
 
-  SwarmAgent& agent_;
+  SwarmAgent* const agent_ = nullptr;  // or else:
+  StateSynchronizer* const synchronizer_ = nullptr;
+  const std::string swarm_ = {};
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, VotingRule, std::less<>> algorithms_;
   std::map<std::string, AlgorithmStats> stats_;

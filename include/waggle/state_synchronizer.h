@@ -7,6 +7,8 @@
 //   auto agent = SwarmAgent::open({.coordinator = (*hive)->endpoint(), ...});
 //   auto result = (*hive)->synchronize_state("bees", "nest", std::chrono::seconds(10));
 //
+// connect() gives the same calls on a coordinator that runs elsewhere.
+//
 // It runs on threads of its own. Thread-safe; all calls but endpoint() and stop() wait for its
 // answer and are refused with kRejected within a callback of an agent, whose thread may be needed
 // for it. A swarm begins with its first member or write; asking about another gives kNotFound.
@@ -17,6 +19,7 @@
 #include <iosfwd>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -80,6 +83,8 @@ struct KeyRule {
   std::uint32_t min_voters = 0;
   // Keeps registers of any size on disk only, as WriteGroup::detach() does. They are not merged.
   bool detach = false;
+  // Takes only registers that their writer has signed, which needs SynchronizerConfig::key.
+  bool signed_writes = false;
 };
 
 // Agents that vote with one weight, under a name that proposals use (ProposalDraft::roles).
@@ -170,6 +175,48 @@ struct SynchronizerConfig {
   std::vector<std::string> allowed_users = {};
 };
 
+// How to reach a running coordinator. The texts are as in AgentConfig.
+struct CoordinatorAddress {
+  std::string coordinator = {};
+  std::string key = {};
+  std::string coordinator_key = {};
+  std::vector<std::string> group_keys = {};
+  // For connecting, and for the answers to call() and history(). Other calls wait up to 30 s.
+  std::chrono::milliseconds timeout = std::chrono::seconds(10);
+};
+
+// Empty texts match everything.
+struct HistoryFilter {
+  std::string key = {};
+  std::string prefix = {};
+  std::string by = {};                      // the writer
+  std::optional<std::uint64_t> since = {};  // after this revision; none: from the oldest kept
+  std::uint64_t limit = 0;  // stops at the end of the commit that reaches it; 0: no limit
+};
+// One change of one key.
+struct PastWrite {
+  std::uint64_t revision = 0;
+  std::string key;
+  std::string operation;  // such as "put"
+  bool deleted = false;
+  std::string writer;
+  std::int64_t committed_millis = 0;  // since the Unix epoch
+  std::uint64_t parent_version = 0;   // that it replaced; 0: the key was absent
+};
+
+// Times are RFC 3339 timestamps, or empty if there is none.
+struct ScheduleStatus {
+  std::string name;
+  std::string swarm;
+  bool paused = false;
+  bool running = false;  // a round is in progress
+  std::uint64_t runs = 0;
+  std::string last_run;
+  std::string last_outcome;  // a round's, or "added", "skipped", "refused" or "suspended"
+  std::string text;          // explains that outcome
+  std::string next_run;
+};
+
 struct AgentPresence {
   std::string agent;
   bool observer = false;
@@ -191,6 +238,11 @@ class StateSynchronizer {
   // store.
   [[nodiscard]] static Expected<std::unique_ptr<StateSynchronizer>> open(
       const SynchronizerConfig& config);
+  // For a coordinator that runs elsewhere, such as `waggle serve`. Its calls need the permissions
+  // of `key`, and reconnect by themselves. stop() only disconnects, and reload_keys() is rejected.
+  // Failures: kUnavailable if it does not answer, kDenied if it does not admit the key.
+  [[nodiscard]] static Expected<std::unique_ptr<StateSynchronizer>> connect(
+      const CoordinatorAddress& address);
   // stop().
   ~StateSynchronizer();
   StateSynchronizer(const StateSynchronizer&) = delete;
@@ -222,6 +274,16 @@ class StateSynchronizer {
   // What changed since a version of this swarm; from version {} the whole state.
   [[nodiscard]] Expected<DeltaResult> delta_sync(const std::string& swarm,
                                                  const StateVersion& since);
+  // Passes that delta and each later one to `on_delta`, on this thread, until `stop` is requested.
+  // It outlasts outages, and returns the last version. After a restore, a delta may be a
+  // `snapshot`. Failures: kNotFound if the swarm of `since` is gone, kDenied, kRejected if
+  // `on_delta` throws.
+  [[nodiscard]] Expected<StateVersion> follow(
+      const std::string& swarm, StateVersion since,
+      const std::function<void(const DeltaResult&)>& on_delta, const std::stop_token& stop);
+  // Oldest first. Failures: kStale if the log no longer reaches back to `since`.
+  [[nodiscard]] Expected<std::vector<PastWrite>> history(const std::string& swarm,
+                                                         const HistoryFilter& filter = {});
   // Failures: kStale when `at_least` is above the head. For large values, see SwarmAgent::get().
   [[nodiscard]] Expected<StateItem> get_state(const std::string& swarm, const std::string& key,
                                               std::uint64_t at_least = 0);
@@ -264,7 +326,9 @@ class StateSynchronizer {
                                                               const std::string& key = {});
 
   [[nodiscard]] Expected<std::vector<AgentPresence>> agents(const std::string& swarm);
-  // Without a swarm, these two cover all swarms.
+  // Without a swarm, these three cover all swarms.
+  // Failures: kDenied if the list would be incomplete; call("schedule_list") gives the rest.
+  [[nodiscard]] Expected<std::vector<ScheduleStatus>> schedules(const std::string& swarm = {});
   [[nodiscard]] Expected<TopologyInfo> get_topology_info(const std::string& swarm = {});
   // Sends a message to all members except `from_agent`, and returns how many got it.
   Expected<std::uint64_t> broadcast_message(const std::string& from_agent,
@@ -275,6 +339,10 @@ class StateSynchronizer {
   // Namespaces of your own in memory, and `synchronized_state` as a window on this swarm. It must
   // not be used after the synchronizer is gone.
   [[nodiscard]] std::unique_ptr<MemoryProvider> memory(const std::string& swarm);
+
+  // Like SwarmAgent::call(), for the operations that need no agent.
+  Expected<std::string> call(const std::string& swarm, std::string_view operation,
+                             std::string_view arguments_json = "{}");
 
   // Takes no more, finishes what is decided, persists, closes. Calls that wait end with
   // kUnavailable. Agents keep their writes and come back to whoever serves the same data next.

@@ -56,6 +56,7 @@ struct Failure {
   std::shared_ptr<const SyncResult> round = {};
   std::shared_ptr<const ProposalView> proposal = {};
   std::shared_ptr<const realtime::Answer> update = {};
+  std::string reply_json = {};  // of call()
   friend bool operator==(const Failure& a, const Failure& b) {
     return a.code == b.code && a.text == b.text;
   }

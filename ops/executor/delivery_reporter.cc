@@ -100,6 +100,32 @@ Json claim_json(const Json& id, const ClaimDone& done) {
   return out;
 }
 
+// `request` is null for a write of an earlier process.
+Reply settled_reply(const OpenRequest* request, WriteSettled settled) {
+  if (request == nullptr)
+    return {settled_json({}, settled), settled.outcome.code, settled.outcome.text};
+  // An agent may write offline, so unlike a client it cannot look up the key's type.
+  if (settled.outcome.reason == Reason::kTypeMismatch && !request->operation->types.empty())
+    settled.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
+  Reply answer{settled_json(request->id, settled), settled.outcome.code, settled.outcome.text};
+  if (request->operation->add_outcome != nullptr)
+    request->operation->add_outcome(answer.body, request->arguments, settled.outcome);
+  return answer;
+}
+
+Reply offer_reply(const OpenRequest& request) {
+  return {
+      event_json(request.operation->event, request.id).set("key", request.arguments.text("key"))};
+}
+
+void report_to(RequestTable& requests, const CaughtUp& caught_up) {
+  Json out = event_json("caught_up", requests.id_of(caught_up.request));
+  out.set("from", cursor_json(caught_up.from)).set("to", cursor_json(caught_up.to));
+  out.set("snapshot", caught_up.snapshot).set("changes", caught_up.changes);
+  requests.reply(caught_up.request,
+                 {out.set("bytes", caught_up.bytes).set("state_bytes", caught_up.state_bytes)});
+}
+
 void report_to(RequestTable& requests, const EphemeralSettled& settled) {
   Json out = event_json("settled", requests.id_of(settled.request));
   out.set("ephemeral", true).set("key", settled.key.value());
@@ -237,6 +263,26 @@ void report_to(RequestTable& requests, const PresenceDelivery& delivery) {
 
 }  // namespace
 
+Reply last_reply(const Request& call, const Delivery& delivery) {
+  Reply last;
+  OpenRequest request{call.operation, {}, [&](const Reply& reply) { last = reply; }};
+  request.arguments = call.arguments;
+  if (const auto* settled = get_if<WriteSettled>(&delivery))
+    return settled_reply(&request, *settled);
+  if (const auto* done = get_if<ReadDone>(&delivery)) return {read_json({}, call.arguments, *done)};
+  if (const auto* failure = get_if<CommandFailed>(&delivery)) return error_reply(failure->error);
+  if (holds_alternative<WriteQueued>(delivery)) return offer_reply(request);
+  const AgentCallbacks callbacks{.on_event = [](const Json&) {}};
+  RequestTable requests(callbacks, [](RequestId) {});
+  requests.add(request_of(delivery), std::move(request));
+  visit_alternative(
+      [&](const auto& one) {
+        if constexpr (requires { report_to(requests, one); }) report_to(requests, one);
+      },
+      delivery);
+  return last;
+}
+
 // Most deliveries need only the requests. Those without an event reach only
 // AgentCallbacks::on_delivery.
 template <typename Other>
@@ -262,9 +308,7 @@ void DeliveryReporter::on(const WriteQueued& queued) {
     take_offer_id(key);
     if (!request->withdraws)
       offer_id_bytes_ += json_bytes(offer_ids_.emplace(key, request->id).first->second);
-    return requests_.reply(
-        queued.request,
-        {event_json(request->operation->event, request->id).set("key", key.value())});
+    return requests_.reply(queued.request, offer_reply(*request));
   }
   if (request->filter) return requests_.reply(queued.request, {.body = {}, .last = false});
   Json event = event_json("queued", request->id);
@@ -284,17 +328,9 @@ void DeliveryReporter::on(const WriteSettled& settled) {
   }
   OpenRequest* const request = requests_.find(settled.request);
   const bool mismatch = request != nullptr && settled.outcome.reason == Reason::kTypeMismatch;
-  Reply answer{{}, settled.outcome.code, settled.outcome.text};
   if (request != nullptr && request->filter && request->filter(settled))
-    return requests_.reply(settled.request, answer);
-  WriteSettled shown = settled;
-  // An agent may write offline, so unlike a client it cannot look up the key's type.
-  if (mismatch && !request->operation->types.empty())
-    answer.message = shown.outcome.text +=
-        R"( (counter, set and flag operations take the type in "type"))";
-  answer.body = settled_json(requests_.id_of(settled.request), shown);
-  if (request != nullptr && request->operation->add_outcome != nullptr)
-    request->operation->add_outcome(answer.body, request->arguments, shown.outcome);
+    return requests_.reply(settled.request, {{}, settled.outcome.code, settled.outcome.text});
+  Reply answer = settled_reply(request, settled);
   if (mismatch && request->retyped && !link_.closing())
     return hooks_.retry(settled.request, std::move(answer));
   requests_.reply(settled.request, answer);
@@ -333,12 +369,7 @@ void DeliveryReporter::on(const CaughtUp& caught_up) {
   link_.mark_caught_up();
   if (direct_.release(caught_up.request)) return;
   // The call has been answered without waiting for this.
-  if (caught_up.request && !requests_.contains(caught_up.request)) return;
-  Json out = event_json("caught_up", requests_.id_of(caught_up.request));
-  out.set("from", cursor_json(caught_up.from)).set("to", cursor_json(caught_up.to));
-  out.set("snapshot", caught_up.snapshot).set("changes", caught_up.changes);
-  requests_.reply(caught_up.request,
-                  {out.set("bytes", caught_up.bytes).set("state_bytes", caught_up.state_bytes)});
+  if (!caught_up.request || requests_.contains(caught_up.request)) report_to(requests_, caught_up);
 }
 
 void DeliveryReporter::on(const LinkChanged& link) {

@@ -21,6 +21,9 @@ struct Progress;
 
 namespace waggle::cli {
 
+// For a caller that has posted the request's command itself, and has got the delivery that ends it.
+[[nodiscard]] Reply last_reply(const Request& call, const Delivery& delivery);
+
 class DeliveryReporter {
  public:
   struct Hooks {

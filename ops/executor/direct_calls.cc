@@ -23,6 +23,25 @@ std::vector<Entry> written_entries(const Request& request) {
 
 }  // namespace
 
+FenceSource fences_of_own_claims(AgentRuntime& runtime) {
+  FenceSource fences;
+  runtime.inspect([&](const Agent& agent) {
+    fences = [claims = std::make_shared<const OwnClaims>(agent.claims())](const auto& entries) {
+      return claims->fence_of(entries);
+    };
+  });
+  return fences;
+}
+
+void note_observed(AgentRuntime& runtime, const Observed& observed, bool with_reads) {
+  const auto note = [&](ReceivedCommand command) {
+    if (!command.items.empty() || command.committed.revision)
+      (void)runtime.post(std::move(command));
+  };
+  note(received_writes(observed));
+  if (with_reads) note(received_reads(observed, shown_whole));
+}
+
 Status DirectCalls::start(RequestId id, Request request) {
   if (!settings_.runner) {
     ClientOptions client{options_.coordinator, options_.swarm.value(),   settings_.timeout_millis,
@@ -33,11 +52,7 @@ Status DirectCalls::start(RequestId id, Request request) {
   }
   FenceSource fences;
   if (request.operation->effect != Effect::kRead && !options_.explicit_tokens)
-    runtime_->inspect([&](const Agent& agent) {
-      fences = [claims = std::make_shared<const OwnClaims>(agent.claims())](const auto& entries) {
-        return claims->fence_of(entries);
-      };
-    });
+    fences = fences_of_own_claims(*runtime_);
   // A client sends a command with the token that it is given, and does not choose one.
   if (fences && request.command && !request.arguments.has("token")) {
     const Result<FenceToken> fence = fences(written_entries(request));
@@ -86,14 +101,8 @@ void DirectCalls::report(RequestId request, Result<Reply> result) {
   event.set("op", requests_.at(request).operation->name).set("ok", result->ok());
   if (!result->ok()) event.set("code", to_text(result->code)).set("text", result->message);
   // At once, because the calls that are held were made after this one.
-  const auto note = [this](ReceivedCommand command) {
-    if (runtime_ && (!command.items.empty() || command.committed.revision))
-      (void)runtime_->post(std::move(command));
-  };
-  if (result->observed) {
-    note(received_writes(*result->observed));
-    if (settings_.hands_over_changes) note(received_reads(*result->observed, shown_whole));
-  }
+  if (result->observed && runtime_)
+    note_observed(*runtime_, *result->observed, settings_.hands_over_changes);
   event.set("result", std::move(result->body));
   requests_.reply(request,
                   {std::move(event), result->code, result->message, true, result->observed});

@@ -16,6 +16,11 @@
 
 namespace waggle::cli {
 
+// Gives a direct call the tokens of the claims that the agent holds now.
+[[nodiscard]] FenceSource fences_of_own_claims(AgentRuntime& runtime);
+// Tells the agent core what a direct call has written, and perhaps read.
+void note_observed(AgentRuntime& runtime, const Observed& observed, bool with_reads);
+
 class DirectCalls {
  public:
   struct Settings {

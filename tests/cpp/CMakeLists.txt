@@ -4,7 +4,8 @@ waggle_test(NAME api_test SPLIT api SOURCES ${tests} LIBS waggle LABEL integrati
 add_executable(waggle_ending_program ending_program.cc)
 target_link_libraries(waggle_ending_program PRIVATE waggle)
 waggle_python_tests(api "PYTHONPATH=${python_path}"
-  "WAGGLE_ENDING_PROGRAM=$<TARGET_FILE:waggle_ending_program>")
+  "WAGGLE_ENDING_PROGRAM=$<TARGET_FILE:waggle_ending_program>"
+  "WAGGLE_MIRROR=${PROJECT_BINARY_DIR}/examples/mirror")
 
 # A project of a user: installed, found and built from outside.
 waggle_add_test(api_consumer_test
