@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "base/time.h"
-#include "protocol/side_tables.h"
+#include "protocol/storage/side_tables.h"
 
 namespace waggle::agent_core {
 

@@ -8,11 +8,11 @@
 #include <string>
 
 #include "base/ids.h"
-#include "protocol/interval.h"
 #include "protocol/message.h"
-#include "protocol/resumption.h"
-#include "protocol/signature.h"
-#include "protocol/subscription.h"
+#include "protocol/sessions/interval.h"
+#include "protocol/sessions/resumption.h"
+#include "protocol/sessions/subscription.h"
+#include "protocol/writes/signature.h"
 
 namespace waggle {
 

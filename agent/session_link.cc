@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
-#include "protocol/epoch_family.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/messages/subscriptions.h"
 #include "protocol/messages/updates.h"
+#include "protocol/storage/epoch_family.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -18,7 +18,7 @@
 #include "base/time.h"
 #include "protocol/calls/resume.h"
 #include "protocol/event.h"
-#include "protocol/side_tables.h"
+#include "protocol/storage/side_tables.h"
 
 namespace waggle::agent_core {
 

@@ -21,7 +21,7 @@
 namespace waggle {
 
 // kAuto: what measures best at present, which is kZstd.
-// kGzip is only for whole frames (protocol/compressed_frame.h), and ignores a prefix.
+// kGzip is only for whole frames (protocol/messages/compressed_frame.h), and ignores a prefix.
 enum class Packing : std::uint8_t { kAuto, kNone, kLz4, kZstd, kGzip };
 
 // Nothing: it would save no more than 30 %, the bytes are fewer than kPackLeast, or it is kNone.

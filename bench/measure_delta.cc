@@ -10,7 +10,7 @@
 #include "bench/swarm.h"
 #include "capnp/records.h"
 #include "protocol/messages/updates.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::bench {
 namespace {

@@ -9,8 +9,8 @@
 #include "capnp/frame.h"
 #include "capnp/messages.h"
 #include "protocol/all_messages.h"
-#include "protocol/compressed_frame.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/messages/compressed_frame.h"
+#include "protocol/writes/packed_mutations.h"
 
 namespace waggle {
 namespace {

@@ -5,10 +5,10 @@
 // table of eight bytes. Text and bytes are copied once each way; nothing points into a frame
 // afterwards.
 //
-// decode() takes bytes from anyone. It checks shape and limits (base/limits.h, protocol/shape.h):
-// sizes, list lengths, valid UTF-8, known enumerators, numbers that can still be counted up. What a
-// message means (session, epoch, sequence) is the cores' business. A refused frame never gives half
-// a message.
+// decode() takes bytes from anyone. It checks shape and limits (base/limits.h,
+// protocol/writes/shape.h): sizes, list lengths, valid UTF-8, known enumerators, numbers that can
+// still be counted up. What a message means (session, epoch, sequence) is the cores' business. A
+// refused frame never gives half a message.
 //
 // Thread-safe: each thread has scratch memory of its own, of at most limits::kFrameBytes.
 

@@ -3,7 +3,7 @@
 // Wire encoding of the operation log's queries and replies.
 
 #include "capnp/parts.h"
-#include "protocol/history.h"
+#include "protocol/queries/history.h"
 
 namespace waggle::codec {
 

@@ -1,4 +1,4 @@
-// Encodes the messages of protocol/subscription.h.
+// Encodes the messages of protocol/sessions/subscription.h.
 
 #include "base/limits.h"
 #include "capnp/codec.h"

@@ -7,9 +7,9 @@
 #include "capnp/codec.h"
 #include "capnp/messages.h"
 #include "capnp/parts.h"
-#include "protocol/compact_changes.h"
-#include "protocol/packed_mutations.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/values/compact_changes.h"
+#include "protocol/writes/packed_mutations.h"
 
 namespace waggle::codec {
 namespace {

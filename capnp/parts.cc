@@ -8,8 +8,8 @@
 #include "crdt/op_bytes.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
-#include "protocol/conditions.h"
-#include "protocol/counter_shares.h"
+#include "protocol/values/counter_shares.h"
+#include "protocol/writes/conditions.h"
 
 namespace waggle::codec {
 namespace {

@@ -3,8 +3,8 @@
 // The parts that several messages and stored forms share, each as a pair: write(builder, value) and
 // read(reader). Inner header of the codec.
 //
-// read() checks the shape (protocol/shape.h) and throws a Refusal. write() leaves empty texts and
-// lists as null pointers, which read back the same and cost nothing.
+// read() checks the shape (protocol/writes/shape.h) and throws a Refusal. write() leaves empty
+// texts and lists as null pointers, which read back the same and cost nothing.
 
 #include <algorithm>
 #include <array>
@@ -25,14 +25,14 @@
 #include "base/status.h"
 #include "capnp/frame.h"
 #include "crdt/value.h"
-#include "protocol/await.h"
-#include "protocol/conflict.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/mutation.h"
-#include "protocol/receipt.h"
-#include "protocol/record.h"
-#include "protocol/shape.h"
+#include "protocol/queries/await.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/conflict.h"
+#include "protocol/writes/mutation.h"
+#include "protocol/writes/receipt.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::codec {
 

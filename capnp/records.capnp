@@ -1,5 +1,5 @@
 # What is stored: each value in RocksDB is one Stored. Which key holds which kind is in
-# memory/rows/store_keys.h, the plain structs are in protocol/row.h. The structs of wire.capnp that
+# memory/rows/store_keys.h, the plain structs are in protocol/storage/row.h. The structs of wire.capnp that
 # these embed are stored too.
 #
 # DO NOT CHANGE OR RENUMBER what is here: no ordinal, type, default, order of union members or file

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "capnp/frame.h"
 #include "capnp/parts.h"
-#include "protocol/compact_outcomes.h"
+#include "protocol/writes/compact_outcomes.h"
 
 namespace waggle {
 namespace {

@@ -16,9 +16,9 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "crdt/value.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

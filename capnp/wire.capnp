@@ -137,7 +137,7 @@ struct Origin {
   # gives no protection, so a reader refuses one that isn't 0 where it does not look at it.
   fenceToken @0 :UInt64;
   proposal @1 :UInt64;  # the id of the proposal that it carries out
-  signature @2 :Data;  # of a record that is a register: 64 bytes, protocol/signature.h
+  signature @2 :Data;  # of a record that is a register: 64 bytes, protocol/writes/signature.h
   user @3 :Text;  # on whose behalf
   device @4 :Text;
   receipt @5 :Data;  # the hash of the receipt that the writer had seen
@@ -203,7 +203,7 @@ struct Entry {
     version @2 :UInt64;
     mine @3 :UInt64;
     unchanged @14 :Void;
-    # With dependencies: protocol/conditions.h. A reader that would ignore them refuses this.
+    # With dependencies: protocol/writes/conditions.h. A reader that would ignore them refuses this.
     conditions @18 :Data;
   }
   op :union {
@@ -220,10 +220,10 @@ struct Entry {
   }
   metadata @11 :List(Pair);  # rising by name
   valueClass @12 :UInt8;  # reserved: always 0, durable
-  signature @15 :Data;  # of a put: 64 bytes, protocol/signature.h; null: none
+  signature @15 :Data;  # of a put: 64 bytes, protocol/writes/signature.h; null: none
   sawAbsent @16 :Bool;
   seen @17 :UInt64;
-  # BaseDetails, in protocol/mutation.h.
+  # BaseDetails, in protocol/writes/mutation.h.
   countedAt @19 :UInt64;
   ownPut @20 :UInt64;
   online @21 :Bool;
@@ -430,7 +430,7 @@ struct Submit {
   session @0 :UInt64;
   epoch @1 :UInt64;
   confirmed @2 :List(OwnThrough);
-  packed @3 :Data;  # protocol/packed_mutations.h
+  packed @3 :Data;  # protocol/writes/packed_mutations.h
 }
 
 struct MutationResult {
@@ -496,7 +496,7 @@ struct DeltaChunk {
   text @9 :Text;
   changes @10 :List(Change);
   applied @11 :List(OwnThrough);
-  compactChanges @12 :Data;  # instead of `changes`; see protocol/compact_changes.h
+  compactChanges @12 :Data;  # instead of `changes`; see protocol/values/compact_changes.h
   remaining @13 :UInt64;
 }
 

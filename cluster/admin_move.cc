@@ -13,7 +13,7 @@
 #include "cluster/postgres/move_record.h"
 #include "cluster/postgres/schema.h"
 #include "cluster/recovery_wait.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {

@@ -9,7 +9,7 @@
 #include "cluster/postgres/schema.h"
 #include "cluster/postgres/shard_log.h"
 #include "memory/replicated/shard_copy.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 
 namespace waggle::cluster {
 namespace {

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "cluster/postgres/catalog.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {

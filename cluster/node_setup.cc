@@ -14,7 +14,7 @@
 #include "memory/replicated/record_sealer.h"
 #include "memory/store_format.h"
 #include "protocol/message.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/server_keys.h"
 #include "runtime/store_key_file.h"

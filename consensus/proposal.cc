@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "consensus/limits.h"
 #include "consensus/proposal_terms.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

@@ -27,9 +27,9 @@
 #include "consensus/ballot.h"
 #include "consensus/choice.h"
 #include "consensus/proposed_write.h"
-#include "protocol/decision_keys.h"
-#include "protocol/mutation.h"
-#include "protocol/signature.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/writes/mutation.h"
+#include "protocol/writes/signature.h"
 
 namespace waggle {
 
@@ -44,8 +44,8 @@ struct ProposalOption {
   friend bool operator==(const ProposalOption&, const ProposalOption&) = default;
 };
 
-// A vote with what its signature is of (protocol/signature.h), so that whoever has the voter's
-// public key can check it for himself. In its metadata it names the terms
+// A vote with what its signature is of (protocol/writes/signature.h), so that whoever has the
+// voter's public key can check it for himself. In its metadata it names the terms
 // (consensus/proposal_terms.h).
 struct SignedVote {
   Incarnation incarnation;

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "consensus/limits.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/metrics.h"
-#include "protocol/schedule.h"
+#include "protocol/rounds/schedule.h"
 
 namespace waggle {
 

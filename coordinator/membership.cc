@@ -11,12 +11,12 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "features/claims/limits.h"
-#include "protocol/actor.h"
-#include "protocol/epoch_family.h"
-#include "protocol/round_time.h"
-#include "protocol/shape.h"
-#include "protocol/swarm_epoch.h"
-#include "protocol/token_identity.h"
+#include "protocol/rounds/round_time.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/sessions/token_identity.h"
+#include "protocol/storage/epoch_family.h"
+#include "protocol/storage/swarm_epoch.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -18,7 +18,7 @@
 #include "coordinator/state/sessions.h"
 #include "features/tasks/limits.h"
 #include "protocol/event.h"
-#include "protocol/schedule.h"
+#include "protocol/rounds/schedule.h"
 #include "resolver/policy.h"
 
 namespace waggle {
@@ -56,19 +56,22 @@ struct CoordinatorOptions {
   std::uint64_t detached_bytes_max = std::uint64_t{16} << 30;  // per swarm
   AgentLimits limits;                                          // per agent
   std::string version;
-  AccessRulesPtr access;     // the initial rules; null allows everything
-  bool new_epoch = false;    // set after a restore or an accepted data loss
-  bool own_epochs = false;   // new swarms get epochs of their own; see protocol/swarm_epoch.h
-  bool has_log = false;      // the store has an operation log: it takes LogRows and finds ancestors
+  AccessRulesPtr access;   // the initial rules; null allows everything
+  bool new_epoch = false;  // set after a restore or an accepted data loss
+  bool own_epochs =
+      false;             // new swarms get epochs of their own; see protocol/storage/swarm_epoch.h
+  bool has_log = false;  // the store has an operation log: it takes LogRows and finds ancestors
   std::string not_writable;  // why the store starts read-only; empty if it is writable
   bool may_delete = false;   // see SpaceChanged
   // The host runs jobs. A step of a write that costs more than validating `inline_work_bytes`
   // then becomes one; see state/write_jobs.h.
   bool has_worker = false;
   std::size_t inline_work_bytes = std::size_t{64} << 10;
-  // The wall clock for protocol/revision_bump.h. If set, a new epoch also bumps the revisions.
+  // The wall clock for protocol/storage/revision_bump.h. If set, a new epoch also bumps the
+  // revisions.
   std::optional<std::int64_t> bump_wall_millis;
-  // The store began all of its epochs by itself, as after a reboot; see protocol/epoch_family.h.
+  // The store began all of its epochs by itself, as after a reboot; see
+  // protocol/storage/epoch_family.h.
   bool never_restored = false;
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
   std::optional<std::set<std::string>> keys;

@@ -17,10 +17,10 @@
 #include "coordinator/admission/history_access.h"
 #include "coordinator/inspection/views.h"
 #include "coordinator/limits.h"
-#include "protocol/counter_shares.h"
-#include "protocol/detached.h"
-#include "protocol/revision_bump.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/storage/store_reads.h"
+#include "protocol/values/counter_shares.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "protocol/revision_bump.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle::coord {
 namespace {

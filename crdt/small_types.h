@@ -31,7 +31,7 @@ enum class ContentType : std::uint8_t {
   kText = 1,
   kJson = 2,
   kBytes = 3,
-  kSealed = 4,    // encrypted by its writer: protocol/sealed.h
+  kSealed = 4,    // encrypted by its writer: protocol/values/sealed.h
   kDetached = 5,  // the value is elsewhere: crdt/stub.h
 };
 [[nodiscard]] std::string_view to_text(ContentType type);

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "protocol/row.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/row.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle {
 

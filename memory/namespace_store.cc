@@ -4,7 +4,7 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

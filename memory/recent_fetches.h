@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/time.h"
-#include "protocol/detached.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/values/detached.h"
 
 namespace waggle {
 

@@ -11,10 +11,10 @@
 #include "memory/rows/rocksdb_rows.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
-#include "protocol/mail_keys.h"
-#include "protocol/presence_keys.h"
-#include "protocol/side_tables.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/mail_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/storage/side_tables.h"
 
 namespace waggle {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/json/json_document.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::cli {
 

@@ -6,7 +6,7 @@
 
 #include "ops/arguments.h"
 #include "ops/parameter.h"
-#include "protocol/delivery_options.h"
+#include "protocol/sessions/delivery_options.h"
 
 namespace waggle::cli {
 

@@ -13,12 +13,12 @@
 #include "features/presence/calls.h"
 #include "features/tree/calls.h"
 #include "protocol/all_calls.h"
-#include "protocol/decision_keys.h"
-#include "protocol/keyspace.h"
-#include "protocol/mail_keys.h"
-#include "protocol/presence_keys.h"
-#include "protocol/tree_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/mail_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle::cli {
 namespace {

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "protocol/instance.h"
 #include "protocol/messages/session.h"
+#include "protocol/sessions/instance.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/temporary_failure.h"
 

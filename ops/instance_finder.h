@@ -1,7 +1,7 @@
 #pragma once
 
 // Processes that start from one command, such as editor windows or the workers of a web server,
-// each need their own instance of the agent: NAME, NAME~2 and so on (protocol/instance.h).
+// each need their own instance of the agent: NAME, NAME~2 and so on (protocol/sessions/instance.h).
 //
 // A lock keeps the processes of one machine apart, even while the coordinator is down. Without a
 // key, the coordinator refuses an id that is in use elsewhere. With a key it would replace the
@@ -13,8 +13,8 @@
 
 #include "memory/parent_only.h"
 #include "ops/client_executor.h"
-#include "protocol/actor.h"
 #include "protocol/calls/link.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::cli {
 

@@ -7,7 +7,7 @@
 
 #include "ops/arguments.h"
 #include "ops/parameter.h"
-#include "protocol/interval.h"
+#include "protocol/sessions/interval.h"
 
 namespace waggle::cli {
 

@@ -7,7 +7,7 @@
 
 #include "base/limits.h"
 #include "ops/whole_values.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::cli {
 namespace {

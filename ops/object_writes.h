@@ -1,6 +1,6 @@
 #pragma once
 
-// Writes whole objects (protocol/keyspace.h), for imports, restores and reverts.
+// Writes whole objects (protocol/keys/keyspace.h), for imports, restores and reverts.
 
 #include <map>
 #include <optional>

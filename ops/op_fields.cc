@@ -8,7 +8,7 @@
 #include "base/element.h"
 #include "base/text.h"
 #include "ops/value_json.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

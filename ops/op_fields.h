@@ -11,7 +11,7 @@
 #include "base/json/json_document.h"
 #include "base/status.h"
 #include "ops/arguments.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::cli {
 

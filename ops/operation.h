@@ -18,7 +18,7 @@
 #include "ops/observed.h"
 #include "ops/parameter.h"
 #include "protocol/event.h"
-#include "protocol/task_attempt.h"
+#include "protocol/writes/task_attempt.h"
 
 namespace waggle {
 struct QueryResult;

@@ -9,10 +9,10 @@
 #include "features/tree/conflicts.h"
 #include "ops/durations.h"
 #include "ops/field_values.h"
-#include "protocol/actor.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/rounds.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "base/json/json_document.h"
 #include "features/claims/claim_line.h"
 #include "ops/value_json.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle {
 namespace {

@@ -10,7 +10,7 @@
 #include "ops/object_writes.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::cli {
 namespace {

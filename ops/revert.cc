@@ -15,7 +15,7 @@
 #include "ops/revert_shares.h"
 #include "ops/transfer.h"
 #include "ops/whole_values.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::cli {
 namespace {

@@ -11,10 +11,10 @@
 #include "base/limits.h"
 #include "features/tree/rules.h"
 #include "ops/queries/records.h"
-#include "protocol/detached.h"
-#include "protocol/dry_run.h"
 #include "protocol/messages/session.h"
-#include "protocol/shape.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/dry_run.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,8 +1,8 @@
 #pragma once
 
 // Finds out whether the writes of a revert would commit, each as if the earlier ones had. The
-// coordinator applies its rules (protocol/dry_run.h), and the structure of each tree is checked on
-// a copy of the tree.
+// coordinator applies its rules (protocol/writes/dry_run.h), and the structure of each tree is
+// checked on a copy of the tree.
 
 #include <functional>
 #include <map>

@@ -13,7 +13,7 @@
 #include "ops/queries/records.h"
 #include "ops/queries/state_diff.h"
 #include "ops/revert_shares.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::cli {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "crdt/merge_state.h"
 #include "ops/queries/history.h"
-#include "protocol/counter_shares.h"
+#include "protocol/values/counter_shares.h"
 
 namespace waggle::cli {
 namespace {

@@ -11,7 +11,7 @@ namespace waggle::cli {
 
 // Returns `old` with the totals that its counters have in the last of the `later` versions of the
 // key. A version counts for a counter only if the totals have the same sum as in `old`. The shares
-// are in the metadata (protocol/counter_shares.h).
+// are in the metadata (protocol/values/counter_shares.h).
 [[nodiscard]] Result<RecordPtr> with_later_shares(ClientExecutor& executor, const RecordPtr& old,
                                                   const std::vector<KeyVersion>& later);
 

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "ops/queries/counters.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/system_clock.h"
 

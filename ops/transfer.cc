@@ -16,11 +16,11 @@
 #include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/whole_values.h"
-#include "protocol/counter_shares.h"
-#include "protocol/keyspace.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/mail_keys.h"
 #include "protocol/messages/session.h"
-#include "protocol/shape.h"
+#include "protocol/values/counter_shares.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

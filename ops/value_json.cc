@@ -11,9 +11,9 @@
 #include "base/text.h"
 #include "crdt/amount_json.h"
 #include "crdt/stub.h"
-#include "protocol/actor.h"
-#include "protocol/sealed.h"
-#include "protocol/shape.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/sealed.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

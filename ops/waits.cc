@@ -14,7 +14,7 @@
 #include "features/tasks/task.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 
 namespace waggle::cli {
 namespace {

@@ -16,8 +16,8 @@
 #include "crdt/value_bytes.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
-#include "protocol/keyspace.h"
-#include "protocol/shape.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -17,7 +17,7 @@
 #include "protocol/calls/tree.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
-#include "protocol/interval.h"
+#include "protocol/sessions/interval.h"
 
 namespace waggle {
 

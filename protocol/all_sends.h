@@ -4,7 +4,7 @@
 
 #include "base/open_variant_list.h"
 #include "protocol/event.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
 
 namespace waggle {
 

@@ -25,12 +25,12 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "protocol/access.h"
 #include "protocol/call.h"
-#include "protocol/identity.h"
 #include "protocol/message.h"
-#include "protocol/relays.h"
-#include "protocol/row.h"
+#include "protocol/sessions/access.h"
+#include "protocol/sessions/identity.h"
+#include "protocol/sessions/relays.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

@@ -10,7 +10,7 @@
 #include "base/excerpt.h"
 #include "base/limits.h"
 #include "crdt/stub.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "resolver/join/join.h"
 #include "resolver/three_way.h"
 

@@ -21,8 +21,8 @@
 
 #include "crdt/rules/author.h"
 #include "crdt/rules/verdict.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 #include "resolver/policy.h"
 
 namespace waggle {

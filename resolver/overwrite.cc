@@ -7,8 +7,8 @@
 
 #include "crdt/restamp.h"
 #include "crdt/value_bytes.h"
-#include "protocol/counter_shares.h"
-#include "protocol/shape.h"
+#include "protocol/values/counter_shares.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "protocol/presence_keys.h"
-#include "protocol/shape.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/writes/shape.h"
 #include "resolver/law_check.h"
 
 namespace waggle {

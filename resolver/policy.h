@@ -84,10 +84,10 @@ struct Policy {
   std::set<AgentId> voters;      // of those proposals, and of a quorum; empty: all members
   std::uint32_t min_voters = 0;  // a quorum decides nothing while the roster has fewer
   bool signed_writes = false;    // registers that carry their writer's signature only
-  bool sealed = false;           // registers that their writer encrypted only: protocol/sealed.h
-  bool detach = false;           // its registers are kept on disk only: protocol/detached.h
-  std::string merger;            // with `custom`
-  MergeRule merging;             // with `merge`
+  bool sealed = false;  // registers that their writer encrypted only: protocol/values/sealed.h
+  bool detach = false;  // its registers are kept on disk only: protocol/values/detached.h
+  std::string merger;   // with `custom`
+  MergeRule merging;    // with `merge`
   Packing packing = Packing::kAuto;  // of large registers on their way to readers
   // Every value must pass both: resolver/validation.h.
   std::optional<JsonSchema> schema;

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 
 namespace waggle {
 

@@ -8,9 +8,9 @@
 #include <optional>
 #include <string>
 
-#include "protocol/offer.h"
-#include "protocol/receipt.h"
-#include "protocol/record.h"
+#include "protocol/rounds/offer.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/receipt.h"
 
 namespace waggle {
 

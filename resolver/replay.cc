@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "crdt/value.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "resolver/concurrent.h"
 #include "resolver/join/join.h"
 #include "resolver/join/vector_clock.h"

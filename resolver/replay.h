@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/receipt.h"
+#include "protocol/writes/receipt.h"
 #include "resolver/policy.h"
 
 namespace waggle {

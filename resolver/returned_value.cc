@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/limits.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
 #include "resolver/schema/value_document.h"
 
 namespace waggle {

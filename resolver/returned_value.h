@@ -5,7 +5,7 @@
 #include <optional>
 #include <span>
 
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

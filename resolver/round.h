@@ -34,7 +34,7 @@
 
 #include "base/ids.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 #include "resolver/join/join.h"
 #include "resolver/policy.h"
 

@@ -10,7 +10,7 @@
 
 #include "base/status.h"
 #include "crdt/small_types.h"
-#include "protocol/conflict.h"
+#include "protocol/writes/conflict.h"
 #include "resolver/merge_rule.h"
 
 namespace waggle {

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 #include "resolver/json/json_patch.h"
 #include "resolver/patch_targets.h"
 

@@ -11,8 +11,8 @@
 #include "base/status.h"
 #include "crdt/op.h"
 #include "crdt/value.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -12,7 +12,7 @@
 #include "agent/options.h"
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/task_attempt.h"
+#include "protocol/writes/task_attempt.h"
 #include "runtime/io/host.h"
 #include "runtime/local_transport.h"
 #include "runtime/state_responder.h"

@@ -10,7 +10,7 @@
 #include "agent/following/replica.h"
 #include "agent/writing/outbox.h"
 #include "memory/rocksdb_store.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 #include "runtime/io/blocked_signals.h"
 #include "runtime/io/random.h"
 #include "runtime/request_client.h"

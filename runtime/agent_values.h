@@ -24,7 +24,7 @@
 
 #include "base/mutex.h"
 #include "protocol/calls/writes.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 #include "runtime/large_value_cache.h"
 #include "runtime/transfer_options.h"
 #include "runtime/value_stream.h"

@@ -4,7 +4,7 @@
 
 #include <cstdlib>
 
-#include "protocol/task_attempt.h"
+#include "protocol/writes/task_attempt.h"
 
 namespace waggle {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "coordinator/gauges.h"
-#include "protocol/relays.h"
+#include "protocol/sessions/relays.h"
 #include "runtime/health_checks.h"
 #include "runtime/traffic_meter.h"
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 #include "resolver/update.h"
 #include "runtime/request_client.h"
 

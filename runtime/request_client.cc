@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "protocol/actor.h"
-#include "protocol/shape.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/writes/shape.h"
 #include "runtime/io/local_names.h"
 #include "runtime/message_port.h"
 #include "runtime/request_client_parts.h"

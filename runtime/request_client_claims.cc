@@ -6,9 +6,9 @@
 
 #include "features/claims/claim_line.h"
 #include "features/claims/limits.h"
-#include "protocol/detached.h"
+#include "protocol/keys/work_keys.h"
 #include "protocol/messages/claims.h"
-#include "protocol/work_keys.h"
+#include "protocol/values/detached.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {

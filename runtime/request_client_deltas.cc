@@ -8,9 +8,9 @@
 
 #include "base/limits.h"
 #include "base/parse_number.h"
-#include "protocol/bound_cursor.h"
 #include "protocol/messages/updates.h"
-#include "protocol/shape.h"
+#include "protocol/sessions/bound_cursor.h"
+#include "protocol/writes/shape.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {

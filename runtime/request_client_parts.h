@@ -13,7 +13,7 @@
 #include "base/prng.h"
 #include "protocol/messages/realtime.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/round_time.h"
+#include "protocol/rounds/round_time.h"
 #include "runtime/conversation.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"

@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "protocol/await_progress.h"
 #include "protocol/messages/admin.h"
 #include "protocol/messages/presence.h"
-#include "protocol/shape.h"
+#include "protocol/queries/await_progress.h"
+#include "protocol/writes/shape.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "protocol/detached.h"
 #include "protocol/messages/values.h"
-#include "protocol/shape.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {

@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "protocol/detached.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/writes.h"
-#include "protocol/shape.h"
-#include "protocol/signature.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
+#include "protocol/writes/signature.h"
 #include "resolver/returned_value.h"
 #include "runtime/request_client_parts.h"
 

@@ -8,9 +8,9 @@
 #include "base/json/json_document.h"
 #include "base/overload.h"
 #include "protocol/all_calls.h"
-#include "protocol/detached.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 #include "protocol/messages/queries.h"
+#include "protocol/values/detached.h"
 
 namespace waggle {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 
-// The one place where values are sealed and opened (protocol/sealed.h), between an application or
-// command and all that is below it:
+// The one place where values are sealed and opened (protocol/values/sealed.h), between an
+// application or command and all that is below it:
 //
 //   application --Command--> seal --> agent core, outbox, wire, coordinator, stores
 //   application <--Delivery-- open <-- replica
@@ -18,7 +18,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/event.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 #include "runtime/io/keys/group_keys.h"
 
 namespace waggle {

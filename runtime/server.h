@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 #include "runtime/backend.h"
 
 namespace waggle {

@@ -1,6 +1,6 @@
 #include "runtime/traffic_meter.h"
 
-#include "protocol/packed_mutations.h"
+#include "protocol/writes/packed_mutations.h"
 
 namespace waggle {
 namespace {

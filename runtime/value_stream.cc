@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "crdt/value.h"
-#include "protocol/content_check.h"
+#include "protocol/values/content_check.h"
 
 namespace waggle {
 namespace {

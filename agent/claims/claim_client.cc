@@ -14,7 +14,7 @@
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "protocol/calls/waits.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
 
 namespace waggle::agent_core {
 namespace {

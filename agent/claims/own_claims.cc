@@ -11,8 +11,8 @@
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/tasks/task_queue.h"
-#include "protocol/claim_end.h"
-#include "protocol/shape.h"
+#include "protocol/calls/claim_end.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

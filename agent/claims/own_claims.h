@@ -29,7 +29,7 @@
 #include "features/claims/claims.h"
 #include "protocol/calls/claims.h"
 #include "protocol/event.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -7,7 +7,7 @@
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 
 namespace waggle {
 

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "base/ids.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

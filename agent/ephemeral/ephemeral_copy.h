@@ -29,7 +29,7 @@
 #include "protocol/calls/ephemeral.h"
 #include "protocol/event.h"
 #include "protocol/messages/ephemeral.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::agent_core {
 namespace {

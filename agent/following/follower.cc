@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "agent/limits.h"
-#include "protocol/actor.h"
-#include "protocol/bound_cursor.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/sessions/bound_cursor.h"
 
 namespace waggle::agent_core {
 namespace {

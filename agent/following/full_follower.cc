@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "base/patience.h"
 #include "features/claims/claim_record.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 #include "resolver/returned_value.h"
 
 namespace waggle::agent_core {

@@ -6,7 +6,7 @@
 #include "agent/following/full_follower.h"
 #include "agent/following/interval_schedule.h"
 #include "agent/following/partial_follower.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "protocol/event.h"
-#include "protocol/interval.h"
+#include "protocol/sessions/interval.h"
 
 namespace waggle {
 

@@ -8,7 +8,7 @@
 #include "agent/limits.h"
 #include "base/json/json_document.h"
 #include "features/tasks/task_queue.h"
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 
 namespace waggle::agent_core {
 namespace {

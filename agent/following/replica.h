@@ -17,7 +17,7 @@
 #include "base/collections/hashed_map.h"
 #include "base/hash.h"
 #include "base/ids.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

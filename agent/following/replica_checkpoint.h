@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/following/replica.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

@@ -11,7 +11,7 @@
 #include "base/time.h"
 #include "protocol/calls/link.h"
 #include "protocol/messages/subscriptions.h"
-#include "protocol/subscription.h"
+#include "protocol/sessions/subscription.h"
 
 namespace waggle {
 

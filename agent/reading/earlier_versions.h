@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "agent/step.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::agent_core {
 

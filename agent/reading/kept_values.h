@@ -12,7 +12,7 @@
 
 #include "agent/following/replica.h"
 #include "base/time.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::agent_core {
 

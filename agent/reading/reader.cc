@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "agent/limits.h"
-#include "protocol/detached.h"
-#include "protocol/revision_bump.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::agent_core {
 namespace {

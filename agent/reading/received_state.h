@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::agent_core {
 

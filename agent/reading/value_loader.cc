@@ -7,9 +7,9 @@
 
 #include "agent/limits.h"
 #include "features/tasks/task.h"
-#include "protocol/detached.h"
+#include "protocol/keys/work_keys.h"
 #include "protocol/messages/session.h"
-#include "protocol/work_keys.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::agent_core {
 namespace {

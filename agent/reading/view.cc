@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/json/json_document.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
 #include "resolver/own_view.h"
 
 namespace waggle::agent_core {

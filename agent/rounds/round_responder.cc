@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "base/excerpt.h"
-#include "protocol/round_time.h"
-#include "protocol/shape.h"
+#include "protocol/rounds/round_time.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::agent_core {
 namespace {

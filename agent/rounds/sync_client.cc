@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "agent/limits.h"
-#include "protocol/round_time.h"
-#include "protocol/shape.h"
+#include "protocol/rounds/round_time.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -6,7 +6,7 @@
 #include "agent/answer_time.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/calls/waits.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keys/mail_keys.h"
 
 namespace waggle::agent_core {
 namespace {

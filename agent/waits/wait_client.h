@@ -10,7 +10,7 @@
 #include "agent/session_link.h"
 #include "agent/step.h"
 #include "agent/writing/outbox.h"
-#include "protocol/await_progress.h"
+#include "protocol/queries/await_progress.h"
 
 namespace waggle::agent_core {
 

@@ -10,8 +10,8 @@
 #include "base/json/document_fields.h"
 #include "features/claims/limits.h"
 #include "features/tasks/task.h"
-#include "protocol/actor.h"
-#include "protocol/revision_bump.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/storage/revision_bump.h"
 
 namespace waggle::agent_core {
 namespace {

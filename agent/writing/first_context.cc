@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/keyspace.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/tree_keys.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "agent/following/follower.h"
 #include "agent/step.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::agent_core {
 

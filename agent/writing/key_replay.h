@@ -15,7 +15,7 @@
 #include "crdt/op.h"
 #include "crdt/rules/author.h"
 #include "crdt/sequence/alignment.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::agent_core {
 

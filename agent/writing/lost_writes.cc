@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "protocol/actor.h"
-#include "protocol/time_to_live.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/writes/time_to_live.h"
 #include "resolver/update.h"
 
 namespace waggle::agent_core {

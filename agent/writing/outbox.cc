@@ -6,8 +6,8 @@
 
 #include "base/limits.h"
 #include "features/tasks/task.h"
-#include "protocol/mail_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/mail_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle {
 namespace {

@@ -30,8 +30,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/mutation.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -9,9 +9,9 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
-#include "protocol/keyspace.h"
-#include "protocol/time_to_live.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/writes/time_to_live.h"
 #include "resolver/returned_value.h"
 
 namespace waggle {

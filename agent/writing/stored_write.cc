@@ -6,9 +6,9 @@
 
 #include "base/parse_number.h"
 #include "features/tasks/task.h"
-#include "protocol/detached.h"
-#include "protocol/keyspace.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/packed_mutations.h"
 #include "resolver/overwrite.h"
 
 namespace waggle::agent_core {

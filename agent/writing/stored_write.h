@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "agent/step.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::agent_core {
 

@@ -11,11 +11,11 @@
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
 #include "features/tree/packed_write.h"
-#include "protocol/decision_keys.h"
-#include "protocol/detached.h"
-#include "protocol/shape.h"
-#include "protocol/tree_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 #include "resolver/patch_targets.h"
 #include "resolver/update.h"
 

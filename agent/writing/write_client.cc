@@ -9,7 +9,7 @@
 #include "agent/writing/remote_context.h"
 #include "crdt/extensions.h"
 #include "features/claims/claim_record.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/apply.h"
 #include "resolver/own_view.h"
 #include "resolver/patch_targets.h"

@@ -12,7 +12,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/messages/claims.h"
-#include "protocol/offer.h"
+#include "protocol/rounds/offer.h"
 
 namespace waggle::bench {
 

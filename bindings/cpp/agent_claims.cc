@@ -10,8 +10,8 @@
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "ops/builders.h"
-#include "protocol/actor.h"
 #include "protocol/calls/claims.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle {
 

@@ -17,9 +17,9 @@
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
-#include "protocol/decision_keys.h"
-#include "protocol/shape.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/writes/shape.h"
 #include "runtime/inherited_attempt.h"
 
 namespace waggle {

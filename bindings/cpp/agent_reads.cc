@@ -8,7 +8,7 @@
 #include "protocol/calls/subscriptions.h"
 #include "protocol/calls/waits.h"
 #include "protocol/messages/queries.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 

@@ -12,7 +12,7 @@
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/writes.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/update.h"
 
 namespace waggle {

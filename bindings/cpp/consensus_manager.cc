@@ -13,7 +13,7 @@
 #include "bindings/cpp/proposed_values.h"
 #include "consensus/limits.h"
 #include "consensus/proposal.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 #include "runtime/io/random.h"
 
 namespace waggle {

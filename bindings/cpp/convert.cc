@@ -14,8 +14,8 @@
 #include "crdt/extensions.h"
 #include "crdt/stub.h"
 #include "features/tree/conflicts.h"
-#include "protocol/actor.h"
-#include "protocol/sealed.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/sealed.h"
 #include "resolver/receipt.h"
 
 namespace waggle {

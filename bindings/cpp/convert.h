@@ -20,8 +20,8 @@
 #include "base/status.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -12,9 +12,9 @@
 #include "bindings/cpp/application_code.h"
 #include "bindings/cpp/convert.h"
 #include "ops/builders.h"
-#include "protocol/detached.h"
-#include "protocol/shape.h"
-#include "protocol/time_to_live.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
+#include "protocol/writes/time_to_live.h"
 #include "runtime/value_stream.h"
 
 namespace waggle {

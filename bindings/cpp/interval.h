@@ -6,7 +6,7 @@
 
 #include <waggle/interval.h>
 
-#include "protocol/interval.h"
+#include "protocol/sessions/interval.h"
 
 namespace waggle {
 

@@ -1,6 +1,6 @@
 #include "bindings/cpp/running_tasks.h"
 
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 
 namespace waggle {
 namespace {

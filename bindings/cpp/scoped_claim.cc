@@ -6,7 +6,7 @@
 #include <waggle/scoped.h>
 
 #include "bindings/cpp/swarm_agent_parts.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle {
 

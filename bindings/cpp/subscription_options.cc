@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 
 namespace waggle {
 

@@ -6,7 +6,7 @@
 
 #include <waggle/agent.h>
 
-#include "protocol/subscription.h"
+#include "protocol/sessions/subscription.h"
 
 namespace waggle {
 

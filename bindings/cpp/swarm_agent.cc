@@ -15,7 +15,7 @@
 #include "bindings/cpp/subscription_options.h"
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "ops/agent_events.h"
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"
 

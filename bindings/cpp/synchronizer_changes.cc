@@ -8,7 +8,7 @@
 #include "bindings/cpp/application_code.h"
 #include "bindings/cpp/synchronizer_parts.h"
 #include "ops/queries/history.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "runtime/temporary_failure.h"
 
 namespace waggle {

@@ -26,7 +26,7 @@
 #include "ops/timestamp.h"
 #include "ops/waits.h"
 #include "ops/worker_times.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
 #include "runtime/io/random.h"
 
 namespace waggle {

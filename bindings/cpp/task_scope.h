@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "protocol/task_attempt.h"
+#include "protocol/writes/task_attempt.h"
 
 namespace waggle {
 

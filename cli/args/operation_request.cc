@@ -17,7 +17,7 @@
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "protocol/calls/writes.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/update.h"
 
 namespace waggle::cli {

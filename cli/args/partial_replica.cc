@@ -4,7 +4,7 @@
 
 #include "ops/delivery_parameters.h"
 #include "ops/durations.h"
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 
 namespace waggle::cli {
 

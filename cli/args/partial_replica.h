@@ -7,7 +7,7 @@
 
 #include "cli/args/options.h"
 #include "ops/parameter.h"
-#include "protocol/subscription.h"
+#include "protocol/sessions/subscription.h"
 
 namespace waggle::cli {
 

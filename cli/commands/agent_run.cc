@@ -44,7 +44,7 @@
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/io/addresses/endpoint.h"
 

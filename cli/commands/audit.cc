@@ -14,8 +14,8 @@
 #include "consensus/proposal.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/actor.h"
-#include "protocol/signature.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/writes/signature.h"
 #include "runtime/io/keys/keys.h"
 
 namespace waggle::cli {

@@ -17,7 +17,7 @@
 #include "features/tasks/task.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 
 namespace waggle::cli {
 namespace {

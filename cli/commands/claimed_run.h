@@ -18,7 +18,7 @@
 #include "cli/config/config.h"
 #include "cli/process/child.h"
 #include "cli/process/signals.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 #include "protocol/messages/claims.h"
 #include "runtime/request_client.h"
 

@@ -1,6 +1,6 @@
 // `waggle conflict ls|show|diff|resolve`: what waits for a person, and how a person settles it.
 
-#include "protocol/conflict.h"
+#include "protocol/writes/conflict.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include "crdt/stub.h"
 #include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
-#include "protocol/sealed.h"
+#include "protocol/values/sealed.h"
 #include "resolver/json/json_merge.h"
 #include "resolver/text/diff3.h"
 

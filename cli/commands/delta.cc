@@ -7,7 +7,7 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/record_json.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::cli {
 namespace {

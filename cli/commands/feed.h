@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::cli {
 

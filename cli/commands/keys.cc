@@ -15,7 +15,7 @@
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
 #include "ops/durations.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 #include "runtime/io/keys/group_keys.h"
 #include "runtime/io/keys/key_file.h"
 #include "runtime/io/system_clock.h"

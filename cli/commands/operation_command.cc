@@ -17,11 +17,11 @@
 #include "features/presence/blocking.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
-#include "protocol/actor.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/waits.h"
-#include "protocol/sealed.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/sealed.h"
 
 namespace waggle::cli {
 namespace {

@@ -19,7 +19,7 @@
 #include "cli/process/output.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/sealed.h"
+#include "protocol/values/sealed.h"
 #include "runtime/io/keys/group_keys.h"
 
 namespace waggle::cli {

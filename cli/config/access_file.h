@@ -1,7 +1,7 @@
 #pragma once
 
-// The file of access rules: who may do what with which keys (protocol/access.h). It is TOML with
-// any number of these sections:
+// The file of access rules: who may do what with which keys (protocol/sessions/access.h). It is
+// TOML with any number of these sections:
 //
 //   [[rule]]
 //   agents = ["planner", "worker-*"]   # ids or patterns of them; ["*"]: everybody who is let in
@@ -15,7 +15,7 @@
 #include <string>
 
 #include "base/hash.h"
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {

@@ -20,7 +20,7 @@
 #include "ops/config/section_settings.h"
 #include "ops/config/setting.h"
 #include "ops/nearest.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
 

@@ -25,7 +25,7 @@
 #include "memory/log/history_limits.h"
 #include "ops/config/client_settings.h"
 #include "ops/config/config_file.h"
-#include "protocol/schedule.h"
+#include "protocol/rounds/schedule.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {

@@ -18,7 +18,7 @@
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/subscriptions.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

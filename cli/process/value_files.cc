@@ -20,7 +20,7 @@
 #include "cli/process/output.h"
 #include "ops/op_fields.h"
 #include "protocol/calls/writes.h"
-#include "protocol/content_check.h"
+#include "protocol/values/content_check.h"
 
 namespace waggle::cli {
 namespace {

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "features/mail/mail.h"
-#include "protocol/actor.h"
-#include "protocol/decision_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "features/presence/limits.h"
-#include "protocol/token_identity.h"
+#include "protocol/sessions/token_identity.h"
 
 namespace waggle::coord {
 

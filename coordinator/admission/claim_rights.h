@@ -9,8 +9,8 @@
 #include "coordinator/state/capacity.h"
 #include "features/claims/claims.h"
 #include "features/claims/path_pattern.h"
-#include "protocol/actor.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 

@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 
 #include "coordinator/state/record_terms.h"
-#include "protocol/actor.h"
-#include "protocol/detached.h"
-#include "protocol/keyspace.h"
-#include "protocol/time_to_live.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/time_to_live.h"
 
 namespace waggle::coord {
 namespace {

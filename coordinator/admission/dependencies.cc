@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "features/tasks/task_queue.h"
-#include "protocol/keyspace.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle::coord {
 namespace {

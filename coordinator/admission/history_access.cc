@@ -3,8 +3,8 @@
 #include <variant>
 
 #include "features/mail/mail.h"
-#include "protocol/decision_keys.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::coord {
 namespace {

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "protocol/detached.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/presence.h"
@@ -18,7 +17,8 @@
 #include "protocol/messages/subscriptions.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/values.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/packed_mutations.h"
 
 namespace waggle::coord {
 namespace {

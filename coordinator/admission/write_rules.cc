@@ -11,12 +11,12 @@
 #include "coordinator/state/record_terms.h"
 #include "crdt/reclaim.h"
 #include "features/tasks/task.h"
-#include "protocol/instance.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/work_keys.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/request_metadata.h"
-#include "protocol/shape.h"
-#include "protocol/work_keys.h"
+#include "protocol/sessions/instance.h"
+#include "protocol/writes/request_metadata.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

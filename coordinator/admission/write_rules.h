@@ -17,7 +17,7 @@
 #include "coordinator/state/step_context.h"
 #include "features/claims/claims.h"
 #include "protocol/messages/ephemeral.h"
-#include "protocol/offer.h"
+#include "protocol/rounds/offer.h"
 
 namespace waggle {
 struct Answer;

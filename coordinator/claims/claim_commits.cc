@@ -9,8 +9,8 @@
 #include "coordinator/claims/claim_service.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
-#include "protocol/actor.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

@@ -8,7 +8,7 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/path_list.h"
 #include "features/tasks/limits.h"
-#include "protocol/token_identity.h"
+#include "protocol/sessions/token_identity.h"
 
 namespace waggle::coord {
 namespace {

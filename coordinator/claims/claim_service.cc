@@ -12,9 +12,9 @@
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/tasks/limits.h"
-#include "protocol/actor.h"
-#include "protocol/claim_end.h"
-#include "protocol/shape.h"
+#include "protocol/calls/claim_end.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -13,8 +13,8 @@
 #include "features/claims/limits.h"
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
-#include "protocol/actor.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

@@ -8,8 +8,8 @@
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/waiting_workers.h"
+#include "protocol/keys/work_keys.h"
 #include "protocol/messages/session.h"
-#include "protocol/work_keys.h"
 
 namespace waggle::coord {
 namespace {

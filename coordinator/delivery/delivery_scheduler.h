@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "protocol/delivery_options.h"
+#include "protocol/sessions/delivery_options.h"
 
 namespace waggle {
 

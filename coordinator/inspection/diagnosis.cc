@@ -12,7 +12,7 @@
 #include "coordinator/admission/claim_rights.h"
 #include "features/claims/claim_record.h"
 #include "features/mail/mail.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {

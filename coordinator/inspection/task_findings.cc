@@ -13,7 +13,7 @@
 #include "coordinator/inspection/group_findings.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/task.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {

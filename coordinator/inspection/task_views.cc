@@ -17,7 +17,7 @@
 #include "coordinator/inspection/views.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task_filter.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {

@@ -11,8 +11,8 @@
 #include "coordinator/admission/dependencies.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "features/time_zones/time_zone.h"
-#include "protocol/actor.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle::coord::inspection {
 namespace {

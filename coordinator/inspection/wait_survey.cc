@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "features/claims/claim_record.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {

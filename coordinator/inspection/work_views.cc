@@ -11,7 +11,7 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "coordinator/inspection/views.h"
 #include "features/claims/claim_record.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/hash.h"
 #include "features/mail/limits.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

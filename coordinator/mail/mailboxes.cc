@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "features/mail/limits.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle::coord {
 namespace {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "protocol/messages/rounds.h"
-#include "protocol/offer.h"
+#include "protocol/rounds/offer.h"
 
 namespace waggle {
 

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
-#include "protocol/detached.h"
-#include "protocol/shape.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 

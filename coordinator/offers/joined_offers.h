@@ -19,7 +19,7 @@
 
 #include "coordinator/offers/answer_list.h"
 #include "coordinator/state/sessions.h"
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 #include "resolver/policy.h"
 
 namespace waggle {

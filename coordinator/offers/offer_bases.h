@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "coordinator/state/history.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 #include "resolver/round.h"
 
 namespace waggle {

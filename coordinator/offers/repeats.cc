@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "coordinator/offers/share_handover.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle {
 namespace {

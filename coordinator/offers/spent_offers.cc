@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "coordinator/limits.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -10,8 +10,8 @@
 #include "coordinator/presence/entity_table.h"
 #include "crdt/value_bytes.h"
 #include "features/presence/codec.h"
-#include "protocol/actor.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

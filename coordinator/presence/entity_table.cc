@@ -10,8 +10,8 @@
 #include "features/presence/codec.h"
 #include "features/presence/limits.h"
 #include "features/presence/timetable.h"
-#include "protocol/actor.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
 
 namespace waggle::coord {
 namespace {

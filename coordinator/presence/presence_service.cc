@@ -15,7 +15,7 @@
 #include "features/presence/codec.h"
 #include "features/presence/limits.h"
 #include "features/presence/region.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

@@ -13,8 +13,8 @@
 #include "consensus/limits.h"
 #include "consensus/proposal_terms.h"
 #include "coordinator/state/signed_record.h"
-#include "protocol/actor.h"
-#include "protocol/shape.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/writes/shape.h"
 #include "resolver/proposal_writes.h"
 
 namespace waggle::coord {

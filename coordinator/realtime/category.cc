@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "features/realtime/checks.h"
 #include "features/realtime/delta.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "resolver/validation.h"
 
 namespace waggle::realtime {

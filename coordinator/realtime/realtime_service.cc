@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/realtime/category.h"
-#include "protocol/revision_bump.h"
+#include "protocol/storage/revision_bump.h"
 
 namespace waggle::coord {
 

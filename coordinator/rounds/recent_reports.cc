@@ -7,7 +7,7 @@
 
 #include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/stored_report.h"
-#include "protocol/round_time.h"
+#include "protocol/rounds/round_time.h"
 
 namespace waggle::coord {
 namespace {

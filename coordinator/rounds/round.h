@@ -20,8 +20,8 @@
 #include "coordinator/offers/spent_offers.h"
 #include "coordinator/rounds/key_answers.h"
 #include "coordinator/state/write_jobs.h"
-#include "protocol/access.h"
-#include "protocol/round_options.h"
+#include "protocol/rounds/round_options.h"
+#include "protocol/sessions/access.h"
 
 namespace waggle {
 

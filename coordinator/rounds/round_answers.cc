@@ -7,8 +7,8 @@
 
 #include "coordinator/offers/offer_results.h"
 #include "coordinator/rounds/round_service.h"
-#include "protocol/revision_bump.h"
-#include "protocol/shape.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "base/limits.h"
 #include "coordinator/state/record_terms.h"
-#include "protocol/time_to_live.h"
+#include "protocol/writes/time_to_live.h"
 #include "resolver/receipt.h"
 #include "resolver/three_way.h"
 

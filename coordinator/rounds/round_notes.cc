@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "coordinator/offers/offer_bases.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "protocol/keyspace.h"
-#include "protocol/round_time.h"
-#include "protocol/shape.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/rounds/round_time.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/glob.h"
 #include "coordinator/rounds/round_request.h"
-#include "protocol/round_time.h"
+#include "protocol/rounds/round_time.h"
 
 namespace waggle::coord {
 namespace {

@@ -12,7 +12,7 @@
 #include "coordinator/rounds/round_keys.h"
 #include "coordinator/rounds/round_survey.h"
 #include "coordinator/rounds/rounds.h"
-#include "protocol/time_to_live.h"
+#include "protocol/writes/time_to_live.h"
 
 namespace waggle {
 namespace {

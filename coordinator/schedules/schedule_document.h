@@ -7,7 +7,7 @@
 
 #include "base/json/json_document.h"
 #include "base/status.h"
-#include "protocol/schedule.h"
+#include "protocol/rounds/schedule.h"
 
 namespace waggle {
 

@@ -23,8 +23,8 @@
 #include "base/time.h"
 #include "coordinator/schedules/cron.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/row.h"
-#include "protocol/schedule.h"
+#include "protocol/rounds/schedule.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

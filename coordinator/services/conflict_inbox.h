@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/conflict.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/writes/conflict.h"
 
 namespace waggle {
 

@@ -13,11 +13,11 @@
 #include "base/limits.h"
 #include "coordinator/limits.h"
 #include "coordinator/state/record_terms.h"
-#include "protocol/actor.h"
-#include "protocol/detached.h"
-#include "protocol/request_metadata.h"
-#include "protocol/shape.h"
-#include "protocol/time_to_live.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/request_metadata.h"
+#include "protocol/writes/shape.h"
+#include "protocol/writes/time_to_live.h"
 #include "resolver/receipt.h"
 
 namespace waggle::coord {

@@ -20,7 +20,7 @@
 #include "base/ids.h"
 #include "base/key_scan.h"
 #include "base/time.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/state/record_terms.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "base/glob.h"
 #include "features/claims/claim_record.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -13,7 +13,7 @@
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/services/ephemeral_keys.h"
 #include "protocol/messages/subscriptions.h"
-#include "protocol/subscription.h"
+#include "protocol/sessions/subscription.h"
 
 namespace waggle::coord {
 

@@ -4,7 +4,7 @@
 #include <cstddef>
 
 #include "base/limits.h"
-#include "protocol/relays.h"
+#include "protocol/sessions/relays.h"
 
 namespace waggle::coord {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/limits.h"
 #include "features/claims/claim_record.h"
-#include "protocol/decision_keys.h"
+#include "protocol/keys/decision_keys.h"
 #include "protocol/messages/rounds.h"
 
 namespace waggle::coord {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "protocol/epoch_family.h"
-#include "protocol/revision_bump.h"
+#include "protocol/storage/epoch_family.h"
+#include "protocol/storage/revision_bump.h"
 
 namespace waggle::coord {
 namespace {

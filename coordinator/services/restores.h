@@ -11,7 +11,7 @@
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/swarm_service.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::coord {
 

@@ -13,7 +13,7 @@
 #include "features/tree/packed_write.h"
 #include "features/tree/pending_nodes.h"
 #include "features/tree/rules.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::coord {
 namespace {

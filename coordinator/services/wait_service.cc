@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "coordinator/limits.h"
 #include "features/tasks/limits.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "base/ids.h"
 #include "coordinator/state/version_chains.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

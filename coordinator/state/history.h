@@ -16,9 +16,9 @@
 #include "coordinator/state/stored_offers.h"
 #include "coordinator/state/version_chains.h"
 #include "crdt/rules/author.h"
-#include "protocol/offer.h"
-#include "protocol/record.h"
-#include "protocol/row.h"
+#include "protocol/rounds/offer.h"
+#include "protocol/storage/row.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -20,8 +20,8 @@
 #include "coordinator/state/swarm_service.h"
 #include "coordinator/state/swarm_state.h"
 #include "coordinator/state/writers.h"
-#include "protocol/detached.h"
-#include "protocol/side_tables.h"
+#include "protocol/storage/side_tables.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "crdt/value_delta.h"
-#include "protocol/compact_changes.h"
+#include "protocol/values/compact_changes.h"
 
 namespace waggle::coord {
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "crdt/op.h"
-#include "protocol/log_ops.h"
-#include "protocol/row.h"
+#include "protocol/storage/log_ops.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::coord {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

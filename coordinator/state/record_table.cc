@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/collections/tree_edit.h"
 #include "base/prefetch.h"
-#include "protocol/compact_changes.h"
-#include "protocol/detached.h"
+#include "protocol/values/compact_changes.h"
+#include "protocol/values/detached.h"
 
 namespace waggle {
 namespace {

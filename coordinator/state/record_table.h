@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/collections/hashed_map.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

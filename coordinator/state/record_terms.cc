@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "protocol/actor.h"
-#include "protocol/shape.h"
-#include "protocol/time_to_live.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/writes/shape.h"
+#include "protocol/writes/time_to_live.h"
 
 namespace waggle {
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 #include "resolver/policy.h"
 
 namespace waggle {

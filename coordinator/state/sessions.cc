@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/hash.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle {
 namespace {

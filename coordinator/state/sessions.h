@@ -25,12 +25,12 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "coordinator/state/allowances.h"
-#include "protocol/access.h"
-#include "protocol/history.h"
-#include "protocol/identity.h"
 #include "protocol/messages/admin.h"
 #include "protocol/messages/session.h"
-#include "protocol/resumption.h"
+#include "protocol/queries/history.h"
+#include "protocol/sessions/access.h"
+#include "protocol/sessions/identity.h"
+#include "protocol/sessions/resumption.h"
 
 namespace waggle {
 

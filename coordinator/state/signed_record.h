@@ -5,8 +5,8 @@
 #include <memory>
 #include <variant>
 
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

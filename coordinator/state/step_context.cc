@@ -5,15 +5,15 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "protocol/detached.h"
-#include "protocol/epoch_family.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
-#include "protocol/revision_bump.h"
-#include "protocol/side_tables.h"
-#include "protocol/store_reads.h"
-#include "protocol/swarm_epoch.h"
-#include "protocol/value_answers.h"
+#include "protocol/storage/epoch_family.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/storage/side_tables.h"
+#include "protocol/storage/store_reads.h"
+#include "protocol/storage/swarm_epoch.h"
+#include "protocol/values/detached.h"
+#include "protocol/values/value_answers.h"
 
 namespace waggle::coord {
 namespace {

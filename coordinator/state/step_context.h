@@ -52,7 +52,7 @@ class StepContext {
   // True if the key's policy or the write's metadata asks to detach its register.
   [[nodiscard]] bool detaches(std::string_view key, const Metadata& metadata) const;
   [[nodiscard]] Sessions& sessions() { return sessions_; }
-  // See protocol/swarm_epoch.h. The swarm need not exist yet.
+  // See protocol/storage/swarm_epoch.h. The swarm need not exist yet.
   [[nodiscard]] Epoch epoch(const SwarmId& swarm) const;
   [[nodiscard]] const StoreRow& store() const { return store_; }
   // Stores them with the current group.

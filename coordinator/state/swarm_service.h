@@ -9,7 +9,7 @@
 #include "coordinator/state/sessions.h"
 #include "crdt/rules/author.h"
 #include "protocol/messages/updates.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::coord {
 

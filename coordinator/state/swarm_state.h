@@ -23,8 +23,8 @@
 #include "base/key_scan.h"
 #include "coordinator/state/earlier_versions.h"
 #include "coordinator/state/record_table.h"
-#include "protocol/record.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/values/record.h"
 #include "resolver/policy.h"
 
 namespace waggle {

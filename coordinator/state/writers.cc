@@ -5,8 +5,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "coordinator/limits.h"
-#include "protocol/compact_outcomes.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/compact_outcomes.h"
 
 namespace waggle {
 namespace {

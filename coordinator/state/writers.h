@@ -43,8 +43,8 @@
 #include "coordinator/state/refused_writes.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
-#include "protocol/mutation.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -15,9 +15,9 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
-#include "protocol/actor.h"
-#include "protocol/claim_end.h"
-#include "protocol/detached.h"
+#include "protocol/calls/claim_end.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -13,8 +13,8 @@
 #include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
-#include "protocol/actor.h"
-#include "protocol/detached.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

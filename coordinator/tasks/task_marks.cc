@@ -8,9 +8,9 @@
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
-#include "protocol/actor.h"
-#include "protocol/revision_bump.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle::coord {
 

@@ -15,7 +15,7 @@
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "features/tasks/limits.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -22,7 +22,7 @@
 #include "features/tasks/task.h"
 #include "features/tasks/task_queue.h"
 #include "features/tasks/task_trees.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 
 namespace waggle::coord {
 

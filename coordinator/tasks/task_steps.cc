@@ -9,8 +9,8 @@
 #include "base/text.h"
 #include "coordinator/tasks/task_service.h"
 #include "features/tasks/limits.h"
-#include "protocol/detached.h"
-#include "protocol/revision_bump.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "base/bytes.h"
 #include "coordinator/admission/claim_rights.h"
-#include "protocol/detached.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::coord {
 namespace {

@@ -19,8 +19,8 @@
 #include "coordinator/services/conflict_inbox.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
-#include "protocol/content_check.h"
 #include "protocol/messages/values.h"
+#include "protocol/values/content_check.h"
 
 namespace waggle::coord {
 

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "base/limits.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
 #include "resolver/apply.h"
 #include "resolver/patch_targets.h"
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// Answers a dry run (protocol/dry_run.h) that has passed WriteRules. It resolves the entries and
-// asks the commit gate, as for a write, but commits nothing.
+// Answers a dry run (protocol/writes/dry_run.h) that has passed WriteRules. It resolves the entries
+// and asks the commit gate, as for a write, but commits nothing.
 //
 // The structure of a tree is not checked, because it depends on the sender's earlier dry runs. The
 // sender applies features/tree/rules.h to its own copy of the tree.

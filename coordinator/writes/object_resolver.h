@@ -1,6 +1,6 @@
 #pragma once
 
-// Decides the writes of a keyspace whose objects have several keys (protocol/keyspace.h).
+// Decides the writes of a keyspace whose objects have several keys (protocol/keys/keyspace.h).
 
 #include "coordinator/admission/commit_gate.h"
 #include "coordinator/state/sessions.h"

@@ -5,7 +5,7 @@
 
 #include "coordinator/limits.h"
 #include "protocol/messages/rounds.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/writes/packed_mutations.h"
 
 namespace waggle::coord {
 namespace {

@@ -28,7 +28,7 @@
 #include "coordinator/writes/remote_outboxes.h"
 #include "coordinator/writes/resend_guard.h"
 #include "coordinator/writes/waiting_writes.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/writes/packed_mutations.h"
 
 namespace waggle::coord {
 

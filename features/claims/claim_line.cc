@@ -9,7 +9,7 @@
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle {
 namespace {

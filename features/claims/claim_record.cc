@@ -6,7 +6,7 @@
 #include "base/parse_number.h"
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 
 namespace waggle {
 namespace {

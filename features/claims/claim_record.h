@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "features/claims/claims.h"
-#include "protocol/record.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

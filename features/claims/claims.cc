@@ -11,9 +11,9 @@
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
-#include "protocol/keyspace.h"
-#include "protocol/shape.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "features/mail/limits.h"
 #include "features/tasks/task.h"
-#include "protocol/time_to_live.h"
+#include "protocol/writes/time_to_live.h"
 
 namespace waggle {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/mail_keys.h"
-#include "protocol/mutation.h"
+#include "protocol/keys/mail_keys.h"
+#include "protocol/writes/mutation.h"
 
 // Messages and profiles as writes and as records. Sending is a put of the body at
 // "~mailbox/TO/ID", and acknowledging is a removal of ids from "~mailbox/AGENT". Both therefore

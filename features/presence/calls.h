@@ -12,7 +12,7 @@
 #include <waggle/presence_types.h>
 
 #include "base/status.h"
-#include "protocol/delivery_options.h"
+#include "protocol/sessions/delivery_options.h"
 
 namespace waggle::presence {
 

@@ -9,8 +9,8 @@
 
 #include "features/presence/limits.h"
 #include "features/presence/matcher.h"
-#include "protocol/actor.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::presence {
 namespace {

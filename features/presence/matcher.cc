@@ -8,8 +8,8 @@
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
 #include "features/presence/limits.h"
-#include "protocol/actor.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::presence {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 
 namespace waggle::presence {
 

@@ -8,7 +8,7 @@
 #include "base/prng.h"
 #include "features/presence/checks.h"
 #include "features/presence/geometry.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle::presence {
 namespace {

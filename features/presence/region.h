@@ -12,7 +12,7 @@
 #include <waggle/presence_types.h>
 
 #include "base/status.h"
-#include "protocol/presence_keys.h"
+#include "protocol/keys/presence_keys.h"
 
 namespace waggle::presence {
 

@@ -4,7 +4,7 @@
 #include <numeric>
 
 #include "features/presence/limits.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::presence {
 namespace {

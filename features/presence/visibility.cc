@@ -7,7 +7,7 @@
 #include "features/presence/geometry.h"
 #include "features/presence/privacy.h"
 #include "features/presence/timetable.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 
 namespace waggle::presence {
 namespace {

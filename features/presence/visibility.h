@@ -8,7 +8,7 @@
 #include "features/presence/limits.h"
 #include "features/presence/past_access.h"
 #include "features/presence/profile.h"
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 
 namespace waggle::presence {
 

@@ -10,7 +10,7 @@
 #include <waggle/realtime_types.h>
 
 #include "protocol/calls/realtime.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::realtime {
 

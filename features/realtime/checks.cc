@@ -9,7 +9,7 @@
 #include "features/realtime/calls.h"
 #include "features/realtime/limits.h"
 #include "features/realtime/ticks.h"
-#include "protocol/offer.h"
+#include "protocol/rounds/offer.h"
 
 namespace waggle::realtime {
 namespace {

@@ -9,7 +9,7 @@
 #include "features/realtime/checks.h"
 #include "features/realtime/limits.h"
 #include "features/realtime/ticks.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "resolver/json/json_merge.h"
 
 namespace waggle::realtime {

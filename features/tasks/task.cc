@@ -12,9 +12,9 @@
 #include "base/time.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
-#include "protocol/claim_end.h"
-#include "protocol/mutation.h"
-#include "protocol/shape.h"
+#include "protocol/calls/claim_end.h"
+#include "protocol/writes/mutation.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

@@ -27,8 +27,8 @@
 #include "crdt/amount_json.h"
 #include "features/tasks/rate.h"
 #include "features/tasks/task_queue.h"
-#include "protocol/task_attempt.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/writes/task_attempt.h"
 
 namespace waggle {
 

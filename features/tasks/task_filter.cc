@@ -12,7 +12,7 @@
 #include "base/json/document_fields.h"
 #include "base/limits.h"
 #include "base/text.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle {
 namespace {

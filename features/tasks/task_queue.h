@@ -36,7 +36,7 @@
 #include "features/tasks/rate.h"
 #include "features/tasks/ready_index.h"
 #include "features/tasks/waiting_workers.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle {
 

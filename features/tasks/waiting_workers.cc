@@ -5,7 +5,7 @@
 #include "base/glob.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle {
 namespace {

@@ -12,7 +12,7 @@
 #include <waggle/tree_types.h>
 
 #include "base/status.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::tree {
 

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "features/tree/rules.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "resolver/concurrent.h"
 #include "resolver/overwrite.h"
 

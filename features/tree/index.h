@@ -19,8 +19,8 @@
 
 #include "features/tree/embedding.h"
 #include "features/tree/place.h"
-#include "protocol/record.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/values/record.h"
 
 namespace waggle::tree {
 

@@ -7,7 +7,7 @@
 #include "base/limits.h"
 #include "base/packing.h"
 #include "features/tree/rules.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::tree {
 namespace {

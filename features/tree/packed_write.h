@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::tree {
 

@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include "protocol/mutation.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::tree {
 

@@ -10,7 +10,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "features/tree/rules.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/json/json_patch.h"
 #include "resolver/three_way.h"
 

@@ -11,7 +11,7 @@
 
 #include "features/tree/calls.h"
 #include "features/tree/index.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::tree {
 

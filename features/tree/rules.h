@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "features/tree/index.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::tree {
 

@@ -15,9 +15,9 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "memory/database/store_directory.h"
-#include "protocol/epoch_family.h"
-#include "protocol/revision_bump.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/epoch_family.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle {
 namespace {

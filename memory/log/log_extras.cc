@@ -8,9 +8,9 @@
 #include "base/limits.h"
 #include "capnp/records.h"
 #include "crdt/merge_state_bytes.h"
-#include "protocol/compact_changes.h"
-#include "protocol/log_ops.h"
-#include "protocol/shape.h"
+#include "protocol/storage/log_ops.h"
+#include "protocol/values/compact_changes.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::oplog {
 namespace {

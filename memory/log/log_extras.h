@@ -10,7 +10,7 @@
 // value. Both are still read.
 
 #include "base/bytes.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle::oplog {
 

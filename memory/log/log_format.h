@@ -23,9 +23,9 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "protocol/history.h"
-#include "protocol/log_ops.h"
-#include "protocol/record.h"
+#include "protocol/queries/history.h"
+#include "protocol/storage/log_ops.h"
+#include "protocol/values/record.h"
 
 namespace waggle::oplog {
 

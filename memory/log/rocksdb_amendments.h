@@ -17,7 +17,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "memory/database/rocksdb_database.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::oplog {
 

@@ -10,9 +10,9 @@
 
 #include "base/limits.h"
 #include "memory/rows/store_keys.h"
-#include "protocol/actor.h"
-#include "protocol/counter_shares.h"
-#include "protocol/detached.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/values/counter_shares.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::oplog {
 namespace {

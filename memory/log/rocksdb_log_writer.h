@@ -18,7 +18,7 @@
 #include "memory/log/rocksdb_receipt_sweeper.h"
 #include "memory/log/rocksdb_value_sweeper.h"
 #include "memory/rows/writer_journal.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::oplog {
 

@@ -15,7 +15,7 @@
 #include "base/mutex.h"
 #include "memory/database/rocksdb_database.h"
 #include "memory/recent_fetches.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::oplog {
 

@@ -7,7 +7,7 @@
 #include "memory/replicated/swarm_transfer.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle::cluster {
 namespace {

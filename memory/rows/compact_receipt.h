@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "protocol/receipt.h"
+#include "protocol/writes/receipt.h"
 
 namespace waggle {
 

@@ -14,7 +14,7 @@
 #include "memory/database/head_marker.h"
 #include "memory/database/rocksdb_database.h"
 #include "memory/rows/writer_journal.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

@@ -8,10 +8,10 @@
 #include "crdt/value.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
-#include "protocol/detached.h"
-#include "protocol/shape.h"
-#include "protocol/swarm_epoch.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/storage/swarm_epoch.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

@@ -23,7 +23,7 @@
 #include "base/hash.h"
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

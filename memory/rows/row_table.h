@@ -16,7 +16,7 @@
 #include "base/status.h"
 #include "memory/commit_store.h"
 #include "memory/recent_fetches.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

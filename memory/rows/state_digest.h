@@ -1,8 +1,8 @@
 #pragma once
 
 // The check that a loaded state is the one that was committed: each swarm's row carries the digest
-// of its records at its head (protocol/record.h), in the same batch, so a record that is missing,
-// old, or too many shows when the store is loaded, whatever lost it.
+// of its records at its head (protocol/values/record.h), in the same batch, so a record that is
+// missing, old, or too many shows when the store is loaded, whatever lost it.
 
 #include <cstdint>
 #include <map>

@@ -52,7 +52,7 @@
 #include <string_view>
 
 #include "base/ids.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::store_keys {
 

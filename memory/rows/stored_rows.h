@@ -1,8 +1,8 @@
 #pragma once
 
-// Rows as they lie in a store's families, back as the structs of protocol/row.h: one function a
-// family. What reads a database, a snapshot or a damaged store reads through these. The layout is
-// in store_keys.h.
+// Rows as they lie in a store's families, back as the structs of protocol/storage/row.h: one
+// function a family. What reads a database, a snapshot or a damaged store reads through these. The
+// layout is in store_keys.h.
 //
 // Errors of all: kCorrupt for a key of no known shape or a value that can't be decoded,
 // kUnsupported for a value written by a newer Waggle. The text names the row, and not the file or
@@ -15,8 +15,8 @@
 
 #include "base/status.h"
 #include "capnp/records.h"
-#include "protocol/receipt.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/writes/receipt.h"
 
 namespace waggle::stored_rows {
 

@@ -6,7 +6,7 @@
 
 #include "capnp/records.h"
 #include "memory/rows/stored_rows.h"
-#include "protocol/compact_outcomes.h"
+#include "protocol/writes/compact_outcomes.h"
 
 namespace waggle {
 namespace {

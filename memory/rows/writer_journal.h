@@ -21,7 +21,7 @@
 
 #include "base/bytes.h"
 #include "memory/rows/store_keys.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

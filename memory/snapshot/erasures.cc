@@ -22,8 +22,8 @@
 #include "memory/database/rocksdb_recovery.h"
 #include "memory/database/store_directory.h"
 #include "memory/snapshot/encrypted_snapshot.h"
-#include "protocol/epoch_family.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/epoch_family.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle {
 namespace {

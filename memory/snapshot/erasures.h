@@ -16,7 +16,7 @@
 
 #include "base/time.h"
 #include "memory/snapshot/snapshot_file.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle {
 

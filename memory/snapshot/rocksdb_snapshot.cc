@@ -19,8 +19,8 @@
 #include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/encrypted_snapshot.h"
 #include "memory/snapshot/erasures.h"
-#include "protocol/revision_bump.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/revision_bump.h"
+#include "protocol/storage/swarm_epoch.h"
 
 namespace waggle {
 namespace {

@@ -49,7 +49,8 @@ struct RestoreRequest {
   Epoch epoch;                // the new one
   StoreKeyPtr file_key = {};  // of the snapshot; null: it is not encrypted
   StoreKeyPtr key = {};       // that the store gets; null: none
-  // The wall clock for protocol/revision_bump.h. Without it, revisions continue from the snapshot.
+  // The wall clock for protocol/storage/revision_bump.h. Without it, revisions continue from the
+  // snapshot.
   std::optional<std::int64_t> bump_wall_millis = {};
 };
 // Adds the later erasures from the snapshot's directory (erasures.h).

@@ -15,7 +15,7 @@
 #include "ops/config/config_value.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -12,7 +12,7 @@
 #include "ops/record_json.h"
 #include "ops/tree/replies.h"
 #include "protocol/all_calls.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 
 namespace waggle::cli {
 namespace {

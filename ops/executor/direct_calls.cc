@@ -6,7 +6,7 @@
 #include "ops/client_worker.h"
 #include "ops/tree/client_calls.h"
 #include "protocol/calls/tree.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
 
 namespace waggle::cli {
 namespace {

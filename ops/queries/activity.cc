@@ -9,8 +9,8 @@
 #include "ops/queries/history.h"
 #include "ops/queries/key_browser.h"
 #include "ops/queries/tasks.h"
-#include "protocol/actor.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle::cli {
 namespace {

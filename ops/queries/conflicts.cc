@@ -11,7 +11,7 @@
 #include "ops/durations.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/actor.h"
+#include "protocol/sessions/actor.h"
 #include "resolver/receipt.h"
 
 namespace waggle::cli {

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "ops/durations.h"
-#include "protocol/counter_shares.h"
 #include "protocol/messages/session.h"
+#include "protocol/values/counter_shares.h"
 
 namespace waggle::cli {
 namespace {

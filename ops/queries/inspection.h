@@ -7,7 +7,7 @@
 #include <string>
 
 #include "ops/client_executor.h"
-#include "protocol/inspection.h"
+#include "protocol/queries/inspection.h"
 
 namespace waggle::cli {
 

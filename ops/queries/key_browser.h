@@ -6,7 +6,7 @@
 #include <deque>
 
 #include "ops/client_executor.h"
-#include "protocol/history.h"
+#include "protocol/queries/history.h"
 
 namespace waggle::cli {
 

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "protocol/revision_bump.h"
+#include "protocol/storage/revision_bump.h"
 #include "runtime/io/polling/fiber.h"
 
 namespace waggle::cli {

@@ -16,10 +16,10 @@
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
 #include "ops/table/rows.h"
-#include "protocol/keyspace.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/mail_keys.h"
 #include "protocol/messages/session.h"
-#include "protocol/request_metadata.h"
+#include "protocol/writes/request_metadata.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {

@@ -14,7 +14,7 @@
 #include "ops/table/rows.h"
 #include "ops/value_json.h"
 #include "protocol/messages/session.h"
-#include "protocol/request_metadata.h"
+#include "protocol/writes/request_metadata.h"
 #include "resolver/three_way.h"
 
 namespace waggle::cli {

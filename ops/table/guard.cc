@@ -13,8 +13,8 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
-#include "protocol/actor.h"
-#include "protocol/token_identity.h"
+#include "protocol/sessions/actor.h"
+#include "protocol/sessions/token_identity.h"
 #include "runtime/io/keys/keys.h"
 
 namespace waggle::cli {

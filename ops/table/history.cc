@@ -17,7 +17,7 @@
 #include "ops/table/rows.h"
 #include "ops/transfer.h"
 #include "ops/whole_values.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle::cli {
 namespace {

@@ -10,9 +10,9 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
-#include "protocol/bound_cursor.h"
 #include "protocol/messages/session.h"
-#include "protocol/sealed.h"
+#include "protocol/sessions/bound_cursor.h"
+#include "protocol/values/sealed.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,9 +5,9 @@
 
 #include "features/claims/claim_record.h"
 #include "protocol/calls/writes.h"
-#include "protocol/decision_keys.h"
-#include "protocol/tree_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle::cli::touches {
 namespace {

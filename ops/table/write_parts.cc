@@ -11,9 +11,9 @@
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "ops/table/rows.h"
-#include "protocol/detached.h"
-#include "protocol/request_note.h"
-#include "protocol/time_to_live.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/request_note.h"
+#include "protocol/writes/time_to_live.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {

@@ -16,8 +16,8 @@
 #include "ops/table/rows.h"
 #include "ops/table/write_parts.h"
 #include "ops/value_json.h"
-#include "protocol/detached.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/values/detached.h"
 #include "resolver/update.h"
 
 namespace waggle::cli {

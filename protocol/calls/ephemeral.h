@@ -8,7 +8,7 @@
 
 #include "crdt/rules/reason.h"
 #include "protocol/call.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

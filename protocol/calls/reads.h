@@ -9,8 +9,8 @@
 
 #include "base/key_scan.h"
 #include "protocol/call.h"
-#include "protocol/received_note.h"
-#include "protocol/record.h"
+#include "protocol/calls/received_note.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 
@@ -75,7 +75,7 @@ struct StateChanged {
   RoundId round;
   bool cleared = false;
   std::vector<Change> changes;  // deleted keys come as tombstones
-  Cursor resume = {};           // `to` as a cursor that resumes a copy; see protocol/bound_cursor.h
+  Cursor resume = {};  // `to` as a cursor that resumes a copy; see protocol/sessions/bound_cursor.h
 };
 // What to post once the application has been given this change.
 [[nodiscard]] ReceivedCommand received(const StateChanged& changed);

@@ -1,7 +1,7 @@
 #pragma once
 
 // An agent whose application outlives it has no data directory. The application keeps the state
-// that the next agent needs, as opaque bytes by kind and name. See protocol/resumption.h.
+// that the next agent needs, as opaque bytes by kind and name. See protocol/sessions/resumption.h.
 
 #include <cstdint>
 #include <string>

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "protocol/call.h"
-#include "protocol/subscription.h"
+#include "protocol/sessions/subscription.h"
 
 namespace waggle {
 

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "protocol/call.h"
-#include "protocol/task_attempt.h"
+#include "protocol/writes/task_attempt.h"
 
 namespace waggle {
 

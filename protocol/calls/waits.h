@@ -4,8 +4,8 @@
 
 #include <memory>
 
-#include "protocol/await.h"
 #include "protocol/call.h"
+#include "protocol/queries/await.h"
 
 namespace waggle {
 

@@ -12,7 +12,7 @@
 #include "base/time.h"
 #include "crdt/stub.h"
 #include "protocol/call.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 

@@ -15,9 +15,9 @@
 #include "crdt/rules/reason.h"
 #include "crdt/small_types.h"
 #include "crdt/stub.h"
+#include "protocol/keys/work_keys.h"
 #include "protocol/message.h"
-#include "protocol/task_attempt.h"
-#include "protocol/work_keys.h"
+#include "protocol/writes/task_attempt.h"
 
 namespace waggle {
 

@@ -16,7 +16,7 @@
 
 #include "crdt/rules/reason.h"
 #include "protocol/message.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

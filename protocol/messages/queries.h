@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "base/key_scan.h"
-#include "protocol/await.h"
-#include "protocol/conflict.h"
-#include "protocol/history.h"
-#include "protocol/inspection.h"
 #include "protocol/message.h"
-#include "protocol/mutation.h"
-#include "protocol/receipt.h"
-#include "protocol/schedule.h"
+#include "protocol/queries/await.h"
+#include "protocol/queries/history.h"
+#include "protocol/queries/inspection.h"
+#include "protocol/rounds/schedule.h"
+#include "protocol/writes/conflict.h"
+#include "protocol/writes/mutation.h"
+#include "protocol/writes/receipt.h"
 
 namespace waggle {
 
@@ -29,7 +29,7 @@ struct ListQuery {
   Key after;
   std::uint32_t limit = 0;  // 0: as many as fit a chunk
   Revision at_least;
-  bool with_shares = false;  // protocol/counter_shares.h
+  bool with_shares = false;  // protocol/values/counter_shares.h
   // See KeyScan for the first two.
   bool reverse = false;
   bool escaped = false;

@@ -10,11 +10,11 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "protocol/answer_delta.h"
 #include "protocol/message.h"
-#include "protocol/offer.h"
-#include "protocol/record.h"
-#include "protocol/round_options.h"
+#include "protocol/rounds/answer_delta.h"
+#include "protocol/rounds/offer.h"
+#include "protocol/rounds/round_options.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -11,8 +11,8 @@
 #include "base/hlc.h"
 #include "base/packing.h"
 #include "protocol/message.h"
-#include "protocol/mutation.h"
-#include "protocol/resumption.h"
+#include "protocol/sessions/resumption.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 
@@ -23,7 +23,7 @@ struct SessionOptions {
   bool broadcast_results = false;  // the agent reads every StateUpdate::settled_offers
   bool assigned_name = false;      // the id is generated, or the first free instance
   bool stored_outbox = false;      // the outbox is in a data directory
-  bool interval = false;           // see protocol/interval.h
+  bool interval = false;           // see protocol/sessions/interval.h
   Packing compression = Packing::kNone;  // of catch-up chunks and results
   Incarnation run = {};  // names the application's process, if that outlives the agent
 };

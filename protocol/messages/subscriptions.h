@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "crdt/rules/author.h"
-#include "protocol/delivery_options.h"
 #include "protocol/message.h"
-#include "protocol/record.h"
+#include "protocol/sessions/delivery_options.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -8,7 +8,7 @@
 
 #include "crdt/rules/author.h"
 #include "protocol/message.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "protocol/message.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 
@@ -17,7 +17,7 @@ struct Submit {
   Epoch epoch;
   std::vector<OwnThrough> confirmed;  // results received, per incarnation
   std::vector<Mutation> mutations;    // one incarnation, rising seqs
-  // At a coordinator, their encoding instead; see protocol/packed_mutations.h.
+  // At a coordinator, their encoding instead; see protocol/writes/packed_mutations.h.
   std::string packed = {};
 };
 struct MutationResult {

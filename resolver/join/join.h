@@ -8,8 +8,8 @@
 
 #include "crdt/merge_state.h"
 #include "protocol/message.h"
-#include "protocol/offer.h"
-#include "protocol/record.h"
+#include "protocol/rounds/offer.h"
+#include "protocol/values/record.h"
 
 namespace waggle {
 

@@ -13,7 +13,7 @@
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "crdt/rules/merge_type.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/join/join.h"
 
 namespace waggle {

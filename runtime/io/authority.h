@@ -5,7 +5,7 @@
 #include "protocol/messages/presence.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/subscriptions.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
 
 namespace waggle {
 

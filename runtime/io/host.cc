@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "protocol/value_answers.h"
+#include "protocol/values/value_answers.h"
 #include "runtime/io/authority.h"
 #include "runtime/io/limits.h"
 

@@ -30,7 +30,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "protocol/event.h"
-#include "protocol/receipt.h"
+#include "protocol/writes/receipt.h"
 
 namespace waggle {
 

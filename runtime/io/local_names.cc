@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "protocol/history.h"
+#include "protocol/queries/history.h"
 
 namespace waggle {
 namespace {

@@ -12,7 +12,7 @@
 #include "protocol/messages/queries.h"
 #include "protocol/messages/realtime.h"
 #include "protocol/messages/session.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {

@@ -12,9 +12,9 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tree/calls.h"
+#include "protocol/calls/claim_end.h"
 #include "protocol/calls/tree.h"
 #include "protocol/calls/waits.h"
-#include "protocol/claim_end.h"
 #include "protocol/messages/writes.h"
 #include "tests/agent/bench_of_bounds.h"
 

@@ -9,7 +9,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "protocol/messages/rounds.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle {
 namespace {

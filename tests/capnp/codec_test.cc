@@ -10,7 +10,7 @@
 
 #include "base/limits.h"
 #include "capnp/records.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "tests/capnp/filled.h"
 
 namespace waggle {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "protocol/all_messages.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::testing {
 

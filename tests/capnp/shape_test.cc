@@ -1,6 +1,7 @@
-// protocol/shape.h: the rules by themselves. That the codec applies them is in codec_test.cc.
+// protocol/writes/shape.h: the rules by themselves. That the codec applies them is in
+// codec_test.cc.
 
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 #include <string>
 #include <string_view>

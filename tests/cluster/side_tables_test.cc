@@ -1,6 +1,6 @@
 // Every side table through every event. It is here because a move needs the cluster's library.
 
-#include "protocol/side_tables.h"
+#include "protocol/storage/side_tables.h"
 
 #include <map>
 #include <string>

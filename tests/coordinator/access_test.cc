@@ -1,6 +1,6 @@
 // The rules of access, on every path by which something is read or changed.
 
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 
 #include <algorithm>
 
@@ -9,7 +9,7 @@
 #include "consensus/limits.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/updates.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle::access_test {

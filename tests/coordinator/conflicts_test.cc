@@ -12,7 +12,7 @@
 #include "base/limits.h"
 #include "coordinator/limits.h"
 #include "protocol/messages/updates.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
 #include "resolver/receipt.h"
 #include "tests/coordinator/bench_of_conflicts.h"
 

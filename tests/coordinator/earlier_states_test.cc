@@ -10,7 +10,7 @@
 
 #include "base/limits.h"
 #include "protocol/messages/updates.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "tests/coordinator/bench_of_conflicts.h"
 
 namespace waggle {

@@ -4,7 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/time_to_live.h"
+#include "protocol/writes/time_to_live.h"
 #include "tests/coordinator/write_bench.h"
 
 namespace waggle {

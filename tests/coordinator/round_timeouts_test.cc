@@ -1,6 +1,6 @@
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/round_time.h"
+#include "protocol/rounds/round_time.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {

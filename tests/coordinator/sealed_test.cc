@@ -1,6 +1,6 @@
 // Policies that take sealed values only: what the coordinator, which can't open them, refuses.
 
-#include "protocol/sealed.h"
+#include "protocol/values/sealed.h"
 
 #include <boost/test/unit_test.hpp>
 

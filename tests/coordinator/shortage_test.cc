@@ -4,8 +4,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/detached.h"
 #include "protocol/messages/admin.h"
+#include "protocol/values/detached.h"
 #include "tests/coordinator/task_bench.h"
 
 namespace waggle::shortage_test {

@@ -6,7 +6,7 @@
 
 #include "consensus/proposal.h"
 #include "consensus/proposal_terms.h"
-#include "protocol/signature.h"
+#include "protocol/writes/signature.h"
 #include "runtime/io/keys/keys.h"
 #include "tests/coordinator/bench_of_core.h"
 

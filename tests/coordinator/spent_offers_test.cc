@@ -7,8 +7,8 @@
 #include <boost/test/unit_test.hpp>
 
 #include "coordinator/offers/last_offers.h"
-#include "protocol/detached.h"
 #include "protocol/messages/updates.h"
+#include "protocol/values/detached.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {

@@ -7,7 +7,7 @@
 
 #include "features/tasks/ended_tasks.h"
 #include "features/tasks/limits.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 #include "tests/coordinator/task_bench.h"
 
 namespace waggle {

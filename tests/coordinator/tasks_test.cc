@@ -13,8 +13,8 @@
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
-#include "protocol/detached.h"
-#include "protocol/shape.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/shape.h"
 #include "tests/coordinator/bench_of_claims.h"
 
 namespace waggle {

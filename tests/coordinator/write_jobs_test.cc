@@ -15,9 +15,9 @@
 #include "coordinator/limits.h"
 #include "crdt/stub.h"
 #include "crdt/value_delta.h"
-#include "protocol/detached.h"
 #include "protocol/messages/admin.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/values/detached.h"
+#include "protocol/writes/packed_mutations.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {

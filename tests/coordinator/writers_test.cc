@@ -75,7 +75,7 @@ BOOST_AUTO_TEST_CASE(retired_incarnations_lose_their_rows_and_outcomes) {
   table.rows.clear();
   table.writers.retire_others(kAgent, {Incarnation(6)}, table.rows);
   BOOST_TEST(table.writers.rows() == 0u);
-  // The row takes its outcomes along (protocol/row.h).
+  // The row takes its outcomes along (protocol/storage/row.h).
   BOOST_REQUIRE_EQUAL(table.rows.size(), 1u);
   BOOST_TEST(std::get<WriterRow>(table.rows[0]).gone);
 }

@@ -7,7 +7,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

@@ -12,7 +12,7 @@
 #include "base/prng.h"
 #include "crdt/rules/merge_type.h"
 #include "crdt/value_bytes.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 #include "tests/crdt/values_of_every_type.h"
 
 namespace waggle {

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/identity.h"
 #include "protocol/messages/session.h"
+#include "protocol/sessions/identity.h"
 #include "runtime/io/keys/keys.h"
 #include "tests/fuzz/coordinator_place.h"
 #include "tests/fuzz/input.h"

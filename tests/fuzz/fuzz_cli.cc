@@ -23,7 +23,7 @@
 #include "ops/json_lines.h"
 #include "ops/op_words.h"
 #include "ops/whole_values.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "runtime/request_client.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"

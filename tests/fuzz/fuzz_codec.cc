@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "capnp/codec.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/writes/packed_mutations.h"
 #include "tests/capnp/filled.h"
 #include "tests/fuzz/target.h"
 

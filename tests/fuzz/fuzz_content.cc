@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/json/json_document.h"
 #include "base/text.h"
-#include "protocol/content_check.h"
+#include "protocol/values/content_check.h"
 #include "runtime/large_value_cache.h"
 #include "tests/fuzz/target.h"
 

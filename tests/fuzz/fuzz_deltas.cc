@@ -4,8 +4,8 @@
 //
 // To the version that it is against, a delta gives exactly the later one, also where the reader's
 // copy shares nothing with the writer's. To every other one it is refused, or gives some value that
-// keeps invariants and limits: who applies it compares the content hash (protocol/record.h). A list
-// and a text tell by themselves.
+// keeps invariants and limits: who applies it compares the content hash (protocol/values/record.h).
+// A list and a text tell by themselves.
 
 #include <algorithm>
 #include <array>
@@ -20,7 +20,7 @@
 #include "crdt/rules/merge_type.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/sound_value.h"
 #include "tests/fuzz/target.h"

@@ -18,7 +18,7 @@
 #include "features/tasks/task.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 #include "runtime/value_stream.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"

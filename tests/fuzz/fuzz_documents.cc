@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/json/json_merge.h"
 #include "resolver/json/json_patch.h"
 #include "resolver/text/diff3.h"

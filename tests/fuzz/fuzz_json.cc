@@ -15,7 +15,7 @@
 #include "base/json/json_pointer.h"
 #include "base/limits.h"
 #include "crdt/rules/merge_document.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "resolver/json/json_patch.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"

@@ -14,9 +14,9 @@
 #include "memory/log/log_replay.h"
 #include "memory/rows/compact_receipt.h"
 #include "memory/rows/writer_journal.h"
-#include "protocol/compact_changes.h"
-#include "protocol/compact_outcomes.h"
-#include "protocol/counter_shares.h"
+#include "protocol/values/compact_changes.h"
+#include "protocol/values/counter_shares.h"
+#include "protocol/writes/compact_outcomes.h"
 #include "resolver/receipt.h"
 #include "tests/fuzz/target.h"
 

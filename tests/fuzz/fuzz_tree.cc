@@ -13,8 +13,8 @@
 #include "features/tree/planner.h"
 #include "features/tree/queries.h"
 #include "features/tree/rules.h"
-#include "protocol/compressed_frame.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/messages/compressed_frame.h"
 #include "tests/fuzz/target.h"
 
 namespace waggle::tree::fuzz_tree {

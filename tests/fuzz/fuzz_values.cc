@@ -13,7 +13,7 @@
 #include "crdt/op_bytes.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "tests/crdt/values_of_every_type.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/sound_value.h"

@@ -5,8 +5,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/epoch_family.h"
-#include "protocol/swarm_epoch.h"
+#include "protocol/storage/epoch_family.h"
+#include "protocol/storage/swarm_epoch.h"
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {

@@ -7,7 +7,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "memory/database/rocksdb_doctor.h"
-#include "protocol/packed_mutations.h"
+#include "protocol/writes/packed_mutations.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"

@@ -12,8 +12,8 @@
 #include "memory/log/rocksdb_log.h"
 #include "memory/rows/rocksdb_rows.h"
 #include "memory/rows/store_keys.h"
-#include "protocol/counter_shares.h"
 #include "protocol/messages/queries.h"
+#include "protocol/values/counter_shares.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

@@ -11,7 +11,7 @@
 #include "features/claims/path_list.h"
 #include "memory/rows/store_keys.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
-#include "protocol/side_tables.h"
+#include "protocol/storage/side_tables.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"

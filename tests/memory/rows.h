@@ -16,7 +16,7 @@
 #include "capnp/records.h"
 #include "memory/commit_store.h"
 #include "memory/rows/row_table.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 #include "tests/noise.h"
 
 namespace waggle::test {

@@ -1,4 +1,4 @@
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -1,4 +1,4 @@
-#include "protocol/compact_changes.h"
+#include "protocol/values/compact_changes.h"
 
 #include <memory>
 

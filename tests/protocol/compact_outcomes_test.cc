@@ -1,4 +1,4 @@
-#include "protocol/compact_outcomes.h"
+#include "protocol/writes/compact_outcomes.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -1,4 +1,4 @@
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 #include <memory>
 #include <string>

@@ -1,4 +1,4 @@
-#include "protocol/packed_mutations.h"
+#include "protocol/writes/packed_mutations.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -1,4 +1,4 @@
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 
 #include <memory>
 

@@ -1,4 +1,4 @@
-#include "protocol/revision_bump.h"
+#include "protocol/storage/revision_bump.h"
 
 #include <cstdint>
 #include <utility>

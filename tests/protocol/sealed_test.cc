@@ -1,4 +1,4 @@
-#include "protocol/sealed.h"
+#include "protocol/values/sealed.h"
 
 #include <algorithm>
 #include <numeric>
@@ -33,7 +33,7 @@ struct Sealer {
   Register sealed = key.seal(kBees, kNest, kOak).value();
 };
 
-// By the layout in protocol/sealed.h, with Python's hashlib and another ChaCha20-Poly1305.
+// By the layout in protocol/values/sealed.h, with Python's hashlib and another ChaCha20-Poly1305.
 BOOST_AUTO_TEST_CASE(the_bytes_are_those_of_an_independent_implementation) {
   const Sealer one;
   BOOST_TEST(to_hex(one.key.fingerprint()) == "f997daf70fa3c653");

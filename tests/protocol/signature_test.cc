@@ -1,4 +1,4 @@
-#include "protocol/signature.h"
+#include "protocol/writes/signature.h"
 
 #include <boost/test/unit_test.hpp>
 #include <sodium.h>

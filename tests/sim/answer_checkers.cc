@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "protocol/calls/tree.h"
-#include "protocol/record.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/values/record.h"
 
 namespace waggle::sim {
 

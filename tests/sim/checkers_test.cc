@@ -6,7 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/random_world.h"
 #include "tests/sim/stamp_truth.h"

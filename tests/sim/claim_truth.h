@@ -12,7 +12,7 @@
 #include <string>
 
 #include "features/claims/claim_record.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

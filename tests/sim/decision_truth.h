@@ -12,7 +12,7 @@
 #include <string>
 
 #include "consensus/proposal.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

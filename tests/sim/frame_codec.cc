@@ -3,8 +3,8 @@
 #ifdef WAGGLE_SIM_CODEC
 #include "base/check.h"
 #include "capnp/codec.h"
-#include "protocol/detached.h"
 #include "protocol/messages/updates.h"
+#include "protocol/values/detached.h"
 #endif
 
 namespace waggle::sim {

@@ -10,10 +10,10 @@
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "features/claims/claim_record.h"
-#include "protocol/decision_keys.h"
-#include "protocol/keyspace.h"
-#include "protocol/tree_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/decision_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/keys/work_keys.h"
 
 namespace waggle::sim {
 

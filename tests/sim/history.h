@@ -34,8 +34,8 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
-#include "protocol/conflict.h"
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
+#include "protocol/writes/conflict.h"
 #include "tests/sim/claim_truth.h"
 #include "tests/sim/decision_truth.h"
 #include "tests/sim/ledger.h"

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::sim {
 

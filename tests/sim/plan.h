@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "protocol/interval.h"
+#include "protocol/sessions/interval.h"
 
 namespace waggle::sim {
 

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "protocol/calls/waits.h"
-#include "protocol/tree_keys.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/keys/work_keys.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/partial_replicas.h"
 #include "tests/sim/workload.h"

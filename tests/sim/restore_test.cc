@@ -12,7 +12,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "protocol/calls/writes.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 #include "resolver/update.h"
 #include "tests/sim/small_world.h"
 

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::sim {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "base/json/json_document.h"
 #include "features/tasks/task.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -13,9 +13,9 @@
 #include "agent/agent.h"
 #include "capnp/codec.h"
 #include "coordinator/coordinator.h"
-#include "protocol/compressed_frame.h"
+#include "protocol/messages/compressed_frame.h"
 #include "protocol/messages/session.h"
-#include "protocol/revision_bump.h"
+#include "protocol/storage/revision_bump.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/network.h"
 

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::sim {
 namespace {

@@ -16,8 +16,8 @@
 #include <string>
 
 #include "base/hlc.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -7,7 +7,7 @@
 #include "capnp/records.h"
 #include "memory/rows/row_audit.h"
 #include "memory/rows/store_keys.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "features/tasks/task.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -8,7 +8,7 @@
 
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
-#include "protocol/claim_end.h"
+#include "protocol/calls/claim_end.h"
 #include "tests/sim/value_truth.h"
 
 namespace waggle::sim {

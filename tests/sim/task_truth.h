@@ -14,8 +14,8 @@
 #include <string_view>
 
 #include "features/tasks/task.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 #include "tests/sim/setting_truth.h"
 #include "tests/sim/story.h"
 #include "tests/sim/task_tree_truth.h"

@@ -11,8 +11,8 @@
 
 #include <waggle/tree_types.h>
 
-#include "protocol/row.h"
-#include "protocol/tree_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/storage/row.h"
 
 namespace waggle::sim {
 

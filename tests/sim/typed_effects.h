@@ -29,8 +29,8 @@
 
 #include "base/ids.h"
 #include "crdt/dot.h"
-#include "protocol/mutation.h"
-#include "protocol/record.h"
+#include "protocol/values/record.h"
+#include "protocol/writes/mutation.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -8,7 +8,7 @@
 #include "agent/agent.h"
 #include "base/ids.h"
 #include "base/prng.h"
-#include "protocol/mutation.h"
+#include "protocol/writes/mutation.h"
 
 namespace waggle::sim {
 

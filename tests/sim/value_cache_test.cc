@@ -13,8 +13,8 @@
 #include "protocol/calls/claims.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
-#include "protocol/detached.h"
 #include "protocol/messages/values.h"
+#include "protocol/values/detached.h"
 #include "tests/sim/small_world.h"
 
 namespace waggle::sim::value_cache_test {

@@ -8,9 +8,9 @@
 #include "features/tasks/task.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/reads.h"
-#include "protocol/detached.h"
-#include "protocol/keyspace.h"
-#include "protocol/work_keys.h"
+#include "protocol/keys/keyspace.h"
+#include "protocol/keys/work_keys.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::sim {
 

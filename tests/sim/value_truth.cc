@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::sim {
 

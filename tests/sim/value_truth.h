@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/row.h"
+#include "protocol/storage/row.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -13,7 +13,7 @@
 #include "ops/footprint.h"
 #include "ops/operation.h"
 #include "protocol/calls/claims.h"
-#include "protocol/keyspace.h"
+#include "protocol/keys/keyspace.h"
 
 namespace waggle::python {
 

@@ -2,7 +2,7 @@
 
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::python {
 

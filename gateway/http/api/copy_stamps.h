@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "gateway/namespace.h"
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 
 namespace waggle::gateway::http {
 

@@ -12,7 +12,7 @@
 #include "gateway/http/auth/permissions.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
-#include "protocol/round_time.h"
+#include "protocol/rounds/round_time.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {

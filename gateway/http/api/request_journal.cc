@@ -13,7 +13,7 @@
 #include "protocol/calls/claims.h"
 #include "protocol/calls/realtime.h"
 #include "protocol/calls/tree.h"
-#include "protocol/request_note.h"
+#include "protocol/writes/request_note.h"
 #include "runtime/io/random.h"
 
 namespace waggle::gateway::http {

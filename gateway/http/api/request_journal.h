@@ -6,8 +6,8 @@
 //
 // The idempotency key determines the client's id, and the request its incarnations. A request that
 // is a single commit needs nothing else: a retry gets the stored outcome. Any other request leaves
-// its response as a note (protocol/request_note.h). If a crash comes between its effect and that
-// note, a retry is answered `unknown`.
+// its response as a note (protocol/writes/request_note.h). If a crash comes between its effect and
+// that note, a retry is answered `unknown`.
 
 #include <functional>
 #include <string>

@@ -9,8 +9,8 @@
 #include "gateway/http/api/operation_call.h"
 #include "gateway/http/api/value_routes.h"
 #include "ops/table/rows.h"
-#include "protocol/actor.h"
 #include "protocol/messages/values.h"
+#include "protocol/sessions/actor.h"
 #include "runtime/conversation.h"
 #include "runtime/io/random.h"
 

@@ -8,7 +8,7 @@
 #include "base/metrics.h"
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/transport/message.h"
-#include "protocol/access.h"
+#include "protocol/sessions/access.h"
 
 namespace waggle::gateway::http {
 

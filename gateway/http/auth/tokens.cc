@@ -8,7 +8,7 @@
 
 #include "base/ids.h"
 #include "base/text.h"
-#include "protocol/token_identity.h"
+#include "protocol/sessions/token_identity.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle::gateway::http {

@@ -10,7 +10,7 @@
 
 #include "base/status.h"
 #include "gateway/namespace.h"
-#include "protocol/identity.h"
+#include "protocol/sessions/identity.h"
 
 namespace waggle::gateway::http {
 

@@ -30,7 +30,7 @@ std::optional<std::string> path_below(const std::string& root, const std::string
 }
 
 // A session ends with its server, so nobody knows which of its writes a restore has undone.
-// Revisions continue from the time of the restore (protocol/revision_bump.h).
+// Revisions continue from the time of the restore (protocol/storage/revision_bump.h).
 void warn_of_recent_restore(Revision head, mcp::Notices& notices) {
   const auto restored_millis = static_cast<std::int64_t>(head.value() / 1'000);
   if (std::abs(SystemClock().now().wall_millis - restored_millis) > kNewEpochNoticeMillis) return;

@@ -8,7 +8,7 @@
 #include "ops/call_queue.h"
 #include "ops/reports.h"
 #include "protocol/calls/claims.h"
-#include "protocol/detached.h"
+#include "protocol/values/detached.h"
 
 namespace waggle::gateway::http {
 namespace {

@@ -8,7 +8,7 @@
 #include "gateway/http/members/call_sequence.h"
 #include "gateway/http/members/member_agent.h"
 #include "ops/durations.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {

@@ -20,7 +20,7 @@
 #include "gateway/http/members/event_log.h"
 #include "gateway/http/members/lost_writes.h"
 #include "ops/observed.h"
-#include "protocol/resumption.h"
+#include "protocol/sessions/resumption.h"
 #include "runtime/io/polling/wake_signal.h"
 
 namespace waggle::gateway::http {

@@ -11,7 +11,7 @@
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_services.h"
 #include "ops/instance_finder.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"

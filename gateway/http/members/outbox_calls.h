@@ -1,6 +1,6 @@
 #pragma once
 
-// The writes that a client numbers in an outbox of its own; see protocol/remote_write.h.
+// The writes that a client numbers in an outbox of its own; see protocol/writes/remote_write.h.
 
 #include "gateway/http/api/caller.h"
 #include "gateway/http/transport/message.h"

@@ -4,7 +4,7 @@
 
 #include "ops/agent_events.h"
 #include "ops/queries/proposals.h"
-#include "protocol/instance.h"
+#include "protocol/sessions/instance.h"
 
 namespace waggle::gateway::http {
 namespace {

@@ -8,7 +8,7 @@
 #include "gateway/namespace.h"
 #include "ops/operation.h"
 #include "protocol/calls/resume.h"
-#include "protocol/resumption.h"
+#include "protocol/sessions/resumption.h"
 
 namespace waggle::gateway::http {
 

@@ -9,7 +9,7 @@
 
 #include "capnp/codec.h"
 #include "protocol/messages/session.h"
-#include "protocol/relays.h"
+#include "protocol/sessions/relays.h"
 #include "runtime/io/limits.h"
 #include "runtime/io/local_peers.h"
 #include "runtime/io/polling/poll_set.h"

@@ -27,7 +27,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "protocol/identity.h"
+#include "protocol/sessions/identity.h"
 #include "runtime/io/keys/keys.h"
 
 namespace waggle {

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "crdt/stub.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle {

@@ -1,7 +1,7 @@
 #pragma once
 
 // Group keys: what agents share so that they, and not the coordinator, can read sealed values
-// (protocol/sealed.h). A file says which keys it is for, so that nobody who changes the
+// (protocol/values/sealed.h). A file says which keys it is for, so that nobody who changes the
 // coordinator's policy can talk an agent into writing plain what it should seal:
 //
 //   waggle-group-key-1 BASE64     32 random bytes; mode 0600, conventions of
@@ -20,8 +20,8 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/record.h"
-#include "protocol/sealed.h"
+#include "protocol/values/record.h"
+#include "protocol/values/sealed.h"
 
 namespace waggle {
 

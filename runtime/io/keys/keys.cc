@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle {

@@ -31,7 +31,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/signature.h"
+#include "protocol/writes/signature.h"
 
 namespace waggle {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "capnp/codec.h"
-#include "protocol/shard_name.h"
+#include "protocol/sessions/shard_name.h"
 #include "runtime/io/failover/owner_locator.h"
 #include "runtime/io/system_clock.h"
 

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "protocol/relays.h"
+#include "protocol/sessions/relays.h"
 #include "runtime/io/forwarding/link_batch.h"
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/forwarding/link_queue.h"

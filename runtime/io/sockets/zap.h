@@ -28,7 +28,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/identity.h"
+#include "protocol/sessions/identity.h"
 #include "runtime/io/keys/keys.h"
 #include "runtime/io/polling/wake_fd.h"
 #include "runtime/io/sockets/zmq_context.h"

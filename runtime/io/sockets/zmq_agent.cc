@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "capnp/codec.h"
-#include "protocol/compressed_frame.h"
+#include "protocol/messages/compressed_frame.h"
 #include "runtime/io/random.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/parse_number.h"
-#include "protocol/compressed_frame.h"
+#include "protocol/messages/compressed_frame.h"
 #include "protocol/messages/updates.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/limits.h"

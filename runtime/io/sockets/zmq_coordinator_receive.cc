@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "capnp/codec.h"
-#include "protocol/compressed_frame.h"
+#include "protocol/messages/compressed_frame.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/forwarding/link_batch.h"
 #include "runtime/io/limits.h"

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "capnp/codec.h"
-#include "protocol/compressed_frame.h"
+#include "protocol/messages/compressed_frame.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/updates.h"
 #include "runtime/io/sockets/peer_names.h"

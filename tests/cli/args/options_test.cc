@@ -6,7 +6,7 @@
 
 #include "cli/args/operation_request.h"
 #include "protocol/calls/writes.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle::cli {
 namespace {

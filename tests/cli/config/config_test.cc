@@ -6,7 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/conflict.h"
+#include "protocol/writes/conflict.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {

@@ -14,7 +14,7 @@
 #include "base/limits.h"
 #include "crdt/limits.h"
 #include "crdt/value_bytes.h"
-#include "protocol/shape.h"
+#include "protocol/writes/shape.h"
 
 namespace waggle {
 namespace {

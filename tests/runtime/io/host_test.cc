@@ -15,7 +15,7 @@
 #include "protocol/messages/claims.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/writes.h"
-#include "protocol/store_reads.h"
+#include "protocol/storage/store_reads.h"
 #include "runtime/io/limits.h"
 
 namespace waggle {
