@@ -39,8 +39,8 @@ endif()
 waggle_precompile(waggle_pch)
 
 # In the order of the includes: a folder uses only folders that stand before it.
-set(waggle_folders base crdt protocol consensus resolver features capnp memory coordinator agent runtime ops
-  gateway)
+set(waggle_folders base crdt protocol consensus resolver features capnp memory coordinator agent
+  client runtime ops gateway)
 set(waggle_layers ${waggle_folders} io)  # the libraries waggle_<name>; runtime/io is one of its own
 foreach(folder IN ITEMS ${waggle_folders} bindings/cpp)
   add_subdirectory(${folder})

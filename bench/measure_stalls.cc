@@ -14,7 +14,7 @@
 #include "bench/peer.h"
 #include "bench/process.h"
 #include "bench/rows.h"
-#include "runtime/coordinator_runtime.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::bench {
 namespace {

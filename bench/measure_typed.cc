@@ -21,7 +21,7 @@
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
 #include "protocol/messages/updates.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle::bench {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "features/presence/calls.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle::bench {
 

@@ -13,7 +13,7 @@
 #include "protocol/calls/reads.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
-#include "runtime/coordinator_runtime.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::bench {
 namespace {

@@ -17,7 +17,7 @@
 #include "bench/summary.h"
 #include "protocol/message.h"
 #include "protocol/messages/rounds.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle::bench {
 

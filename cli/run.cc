@@ -10,11 +10,11 @@
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 #include "cli/source_commit.h"
+#include "client/inherited_attempt.h"
 #include "features/time_zones/time_zone.h"
 #include "ops/record_json.h"
 #include "ops/secret_masking.h"
 #include "protocol/message.h"
-#include "runtime/inherited_attempt.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
 

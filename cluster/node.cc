@@ -15,7 +15,7 @@
 #include "cluster/shard_outages.h"
 #include "cluster/shard_replica.h"
 #include "runtime/io/system_clock.h"
-#include "runtime/server_keys.h"
+#include "runtime/server/server_keys.h"
 
 namespace waggle::cluster {
 namespace {

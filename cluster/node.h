@@ -6,8 +6,8 @@
 #include <memory>
 
 #include "cluster/options.h"
-#include "runtime/coordinator_runtime.h"
-#include "runtime/server.h"
+#include "runtime/server/coordinator_runtime.h"
+#include "runtime/server/server.h"
 
 namespace waggle::cluster {
 

@@ -13,7 +13,7 @@
 #include "cluster/readiness.h"
 #include "memory/encryption/store_key.h"
 #include "memory/replicated/shard_copy.h"
-#include "runtime/coordinator_runtime.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle {
 class ServerKeys;

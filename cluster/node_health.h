@@ -2,7 +2,7 @@
 
 #include "base/status.h"
 #include "cluster/view.h"
-#include "runtime/observation.h"
+#include "runtime/monitoring/observation.h"
 
 namespace waggle::cluster {
 

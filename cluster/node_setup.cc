@@ -16,7 +16,7 @@
 #include "protocol/message.h"
 #include "protocol/sessions/shard_name.h"
 #include "runtime/io/system_clock.h"
-#include "runtime/server_keys.h"
+#include "runtime/server/server_keys.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle::cluster {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "runtime/server_keys.h"
+#include "runtime/server/server_keys.h"
 
 namespace waggle::cluster {
 

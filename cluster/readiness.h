@@ -11,7 +11,7 @@
 
 #include "base/mutex.h"
 #include "cluster/view.h"
-#include "runtime/memory_budget.h"
+#include "runtime/server/memory_budget.h"
 
 namespace waggle::cluster {
 

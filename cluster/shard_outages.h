@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cluster/view.h"
-#include "runtime/observation.h"
+#include "runtime/monitoring/observation.h"
 
 namespace waggle::cluster {
 

@@ -27,7 +27,7 @@
 #include "ops/executor/link_monitor.h"
 #include "ops/executor/request_table.h"
 #include "ops/operation.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle::cli {
 

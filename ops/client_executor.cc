@@ -5,15 +5,15 @@
 
 #include <fmt/format.h>
 
+#include "client/following_port.h"
+#include "client/patch_key.h"
+#include "client/worktree_paths.h"
 #include "ops/agent_events.h"
 #include "ops/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/session.h"
-#include "runtime/following_port.h"
 #include "runtime/io/random.h"
-#include "runtime/patch_key.h"
-#include "runtime/worktree_paths.h"
 
 namespace waggle::cli {
 namespace {

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "client/request_client.h"
 #include "ops/operation.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
-#include "runtime/request_client.h"
 
 namespace waggle {
 struct ClaimCommand;

@@ -4,7 +4,7 @@
 
 #include "ops/client_executor.h"
 #include "ops/shard_status.h"
-#include "runtime/health_checks.h"
+#include "runtime/monitoring/health_checks.h"
 
 namespace waggle::cli {
 namespace {

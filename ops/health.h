@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "ops/operation.h"
-#include "runtime/observation.h"
+#include "runtime/monitoring/observation.h"
 
 namespace waggle::cli {
 

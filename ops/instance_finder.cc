@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "client/temporary_failure.h"
 #include "protocol/messages/session.h"
 #include "protocol/sessions/instance.h"
 #include "runtime/io/addresses/endpoint.h"
-#include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
 namespace {

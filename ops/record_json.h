@@ -9,11 +9,11 @@
 // What stands behind `type` is in ops/value_json.h.
 
 #include "base/json/json_document.h"
+#include "client/request_client.h"
 #include "features/claims/claim_line.h"
 #include "ops/value_json.h"
 #include "protocol/values/record.h"
 #include "protocol/writes/mutation.h"
-#include "runtime/request_client.h"
 
 namespace waggle::cli {
 

@@ -10,7 +10,7 @@
 
 #include "base/ids.h"
 #include "base/mutex.h"
-#include "runtime/state_responder.h"
+#include "runtime/agent/state_responder.h"
 
 namespace waggle::cli {
 

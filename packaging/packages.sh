@@ -7,7 +7,7 @@ packages_folder="$root/build/release/packages"
 train_release() {
     local build="$root/build/release" sources
     sources="$(cd "$root" && find CMakeLists.txt cmake include packaging/train_profile.py base crdt \
-        protocol consensus resolver features capnp memory coordinator agent runtime ops -type f \
+        protocol consensus resolver features capnp memory coordinator agent client runtime ops -type f \
         -exec sha256sum {} + | sort | sha256sum) $(c++ -dumpfullversion)"
     if [[ $sources != "$(cat "$build/trained" 2>/dev/null)" ]]; then
         rm -f "$build/trained"

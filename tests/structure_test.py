@@ -15,7 +15,7 @@ import tempfile
 # that one header: the cores see the store's port and nothing else of memory/.
 DATA = ("base", "crdt", "protocol")
 RULES = DATA + ("consensus", "resolver", "features")
-PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "runtime/io")
+PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "runtime/io", "client")
 MAY_INCLUDE = {
     "base": (),
     "crdt": ("base",),
@@ -34,6 +34,7 @@ MAY_INCLUDE = {
     "coordinator": RULES + ("memory/commit_store.h",),
     "agent": RULES + ("memory/commit_store.h",),
     "runtime/io": DATA + ("capnp", "memory/commit_store.h", "memory/parent_only.h"),
+    "client": RULES + ("capnp", "runtime/io"),
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
     "gateway": PARTS + ("runtime", "ops"),

@@ -13,7 +13,7 @@
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/rounds.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle::bench {
 namespace {

@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/task_scope.h"
+#include "client/inherited_attempt.h"
 #include "features/tasks/task.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
@@ -20,7 +21,6 @@
 #include "protocol/keys/decision_keys.h"
 #include "protocol/keys/work_keys.h"
 #include "protocol/writes/shape.h"
-#include "runtime/inherited_attempt.h"
 
 namespace waggle {
 namespace {

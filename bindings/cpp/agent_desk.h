@@ -32,7 +32,7 @@
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/link.h"
 #include "protocol/event.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle {

@@ -11,7 +11,7 @@
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/stop_timer.h"
 #include "protocol/calls/link.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"
 
 namespace waggle {

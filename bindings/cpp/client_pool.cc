@@ -1,8 +1,8 @@
 #include "bindings/cpp/client_pool.h"
 
 #include "bindings/cpp/task_scope.h"
+#include "client/inherited_attempt.h"
 #include "ops/config/client_settings.h"
-#include "runtime/inherited_attempt.h"
 
 namespace waggle {
 namespace {

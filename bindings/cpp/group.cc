@@ -11,11 +11,11 @@
 #include "base/text.h"
 #include "bindings/cpp/application_code.h"
 #include "bindings/cpp/convert.h"
+#include "client/value_stream.h"
 #include "ops/builders.h"
 #include "protocol/values/detached.h"
 #include "protocol/writes/shape.h"
 #include "protocol/writes/time_to_live.h"
-#include "runtime/value_stream.h"
 
 namespace waggle {
 namespace {

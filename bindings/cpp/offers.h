@@ -5,7 +5,7 @@
 #include <waggle/agent.h>
 
 #include "protocol/calls/rounds.h"
-#include "runtime/state_responder.h"
+#include "runtime/agent/state_responder.h"
 
 namespace waggle {
 

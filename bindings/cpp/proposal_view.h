@@ -14,7 +14,7 @@
 #include <waggle/consensus.h>
 
 #include "crdt/value.h"
-#include "runtime/handler_pool.h"
+#include "runtime/agent/handler_pool.h"
 
 namespace waggle {
 

@@ -23,19 +23,19 @@
 #include "bindings/cpp/simulations.h"
 #include "bindings/cpp/synchronizer_parts.h"
 #include "bindings/cpp/voting_algorithm.h"
+#include "client/patch_key.h"
+#include "client/request_client.h"
 #include "consensus/limits.h"
 #include "coordinator/options.h"
 #include "coordinator/schedules/schedule_document.h"
 #include "features/presence/checks.h"
 #include "protocol/writes/request_metadata.h"
 #include "protocol/writes/shape.h"
-#include "runtime/coordinator_runtime.h"
-#include "runtime/health_checks.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/blocked_signals.h"
 #include "runtime/io/watched_files.h"
-#include "runtime/patch_key.h"
-#include "runtime/request_client.h"
+#include "runtime/monitoring/health_checks.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle {
 namespace {

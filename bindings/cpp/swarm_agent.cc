@@ -16,7 +16,7 @@
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "ops/agent_events.h"
 #include "protocol/keys/decision_keys.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"
 
 namespace waggle {

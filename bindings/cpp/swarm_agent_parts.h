@@ -19,7 +19,7 @@
 #include "bindings/cpp/exit_hook.h"
 #include "ops/client_executor.h"
 #include "protocol/calls/link.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle {
 

@@ -7,9 +7,9 @@
 
 #include "bindings/cpp/application_code.h"
 #include "bindings/cpp/synchronizer_parts.h"
+#include "client/temporary_failure.h"
 #include "ops/queries/history.h"
 #include "protocol/sessions/actor.h"
-#include "runtime/temporary_failure.h"
 
 namespace waggle {
 namespace {

@@ -21,9 +21,9 @@
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/exit_hook.h"
 #include "bindings/cpp/large_values.h"
-#include "runtime/coordinator_runtime.h"
+#include "client/request_client.h"
 #include "runtime/io/addresses/beacon.h"
-#include "runtime/request_client.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle {
 

@@ -6,7 +6,7 @@
 #include <expected>
 
 #include "cli/args/options.h"
-#include "runtime/value_stream.h"
+#include "client/value_stream.h"
 
 namespace waggle::cli {
 

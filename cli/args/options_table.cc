@@ -10,9 +10,9 @@
 #include "cli/args/option_parts.h"
 #include "cli/args/parameter_words.h"
 #include "cli/commands/cluster.h"
+#include "client/inherited_attempt.h"
 #include "features/tasks/task.h"
 #include "ops/table/rows.h"
-#include "runtime/inherited_attempt.h"
 
 namespace waggle::cli {
 namespace {

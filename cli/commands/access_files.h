@@ -12,9 +12,9 @@
 
 #include "cli/commands/serve_http.h"
 #include "gateway/http/auth/valid_tokens.h"
-#include "runtime/health_checks.h"
 #include "runtime/io/watched_files.h"
-#include "runtime/server.h"
+#include "runtime/monitoring/health_checks.h"
+#include "runtime/server/server.h"
 
 namespace waggle::cli {
 

@@ -45,7 +45,7 @@
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "protocol/sessions/instance.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {

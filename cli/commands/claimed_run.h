@@ -18,9 +18,9 @@
 #include "cli/config/config.h"
 #include "cli/process/child.h"
 #include "cli/process/signals.h"
+#include "client/request_client.h"
 #include "protocol/calls/claim_end.h"
 #include "protocol/messages/claims.h"
-#include "runtime/request_client.h"
 
 namespace waggle::cli {
 

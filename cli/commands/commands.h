@@ -10,10 +10,10 @@
 #include "base/status.h"
 #include "cli/args/options.h"
 #include "cli/config/config.h"
+#include "client/request_client.h"
 #include "memory/snapshot/snapshot_format.h"
 #include "ops/client_executor.h"
-#include "runtime/agent_runtime.h"
-#include "runtime/request_client.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle {
 struct SyncCommand;

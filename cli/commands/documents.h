@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 #include "cli/config/config.h"
-#include "runtime/request_client.h"
+#include "client/request_client.h"
 
 namespace waggle::cli {
 

@@ -32,8 +32,8 @@
 #include "memory/snapshot/erasures.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
-#include "runtime/coordinator_runtime.h"
 #include "runtime/io/addresses/beacon.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::cli {
 namespace {

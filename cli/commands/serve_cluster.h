@@ -6,7 +6,7 @@
 #include "base/json/json_document.h"
 #include "cli/args/options.h"
 #include "cli/config/config.h"
-#include "runtime/coordinator_runtime.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::cli {
 

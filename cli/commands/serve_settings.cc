@@ -12,7 +12,7 @@
 #include "cli/process/output.h"
 #include "cluster/node_setup.h"
 #include "runtime/io/addresses/endpoint.h"
-#include "runtime/server_keys.h"
+#include "runtime/server/server_keys.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle::cli {

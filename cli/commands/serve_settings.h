@@ -9,7 +9,7 @@
 #include "cli/commands/serve_http.h"
 #include "cli/snapshots/snapshot_schedule.h"
 #include "cluster/options.h"
-#include "runtime/coordinator_runtime.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::cli {
 

@@ -12,13 +12,13 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "client/request_client.h"
 #include "ops/agent_events.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
 #include "protocol/calls/rounds.h"
 #include "runtime/io/system_clock.h"
-#include "runtime/request_client.h"
 
 namespace waggle::cli {
 namespace {

@@ -19,15 +19,15 @@
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "client/temporary_failure.h"
 #include "ops/agent_events.h"
 #include "ops/delivery_queue.h"
 #include "ops/record_json.h"
 #include "protocol/calls/link.h"
 #include "protocol/messages/session.h"
 #include "protocol/sessions/bound_cursor.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 #include "runtime/io/addresses/endpoint.h"
-#include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
 namespace {

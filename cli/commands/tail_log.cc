@@ -16,11 +16,11 @@
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "client/temporary_failure.h"
 #include "ops/queries/history.h"
 #include "ops/record_json.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/addresses/endpoint.h"
-#include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
 namespace {

@@ -18,6 +18,7 @@
 #include "cli/process/output_capture.h"
 #include "cli/process/repository.h"
 #include "cli/process/worker_pool.h"
+#include "client/inherited_attempt.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
@@ -27,7 +28,6 @@
 #include "ops/record_json.h"
 #include "ops/worker_times.h"
 #include "protocol/messages/session.h"
-#include "runtime/inherited_attempt.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cli {

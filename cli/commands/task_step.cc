@@ -16,11 +16,11 @@
 #include "cli/process/child.h"
 #include "cli/process/output.h"
 #include "cli/process/output_capture.h"
+#include "client/inherited_attempt.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/builders.h"
 #include "ops/queries/records.h"
-#include "runtime/inherited_attempt.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

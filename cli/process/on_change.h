@@ -2,7 +2,7 @@
 
 // `--on-change CMD` and `--on-proposal CMD`: runs a command for each change, in order and on a
 // thread of its own, so that a slow command holds up nothing. Changes run strictly one at a time;
-// a proposal does not wait for a slow run (runtime/handler_pool.h). The change is JSON on its
+// a proposal does not wait for a slow run (runtime/agent/handler_pool.h). The change is JSON on its
 // standard input (a file in memory, so a command that never reads it does no harm); its standard
 // output goes to our standard error, since ours carries data, and of a proposal it is the answer.
 //
@@ -26,7 +26,7 @@
 #include "base/json/json_document.h"
 #include "cli/process/child.h"
 #include "protocol/calls/reads.h"
-#include "runtime/handler_pool.h"
+#include "runtime/agent/handler_pool.h"
 
 namespace waggle::cli {
 

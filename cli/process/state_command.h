@@ -6,7 +6,7 @@
 
 #include "base/ids.h"
 #include "cli/process/child.h"
-#include "runtime/state_responder.h"
+#include "runtime/agent/state_responder.h"
 
 namespace waggle::cli {
 

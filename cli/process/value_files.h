@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
+#include "client/value_stream.h"
 #include "ops/operation.h"
-#include "runtime/value_stream.h"
 
 namespace waggle::cli {
 

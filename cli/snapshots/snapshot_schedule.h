@@ -16,7 +16,7 @@
 #include "base/time.h"
 #include "cli/snapshots/snapshot_directory.h"
 #include "cli/snapshots/snapshot_taker.h"
-#include "runtime/health_checks.h"
+#include "runtime/monitoring/health_checks.h"
 
 namespace waggle::cli {
 

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "base/base64.h"
+#include "client/request_client.h"
 #include "gateway/mcp/result_pages.h"
 #include "ops/op_fields.h"
-#include "runtime/request_client.h"
 
 namespace waggle::gateway::mcp {
 namespace {

@@ -15,7 +15,7 @@
 #include "ops/executor/request_table.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle::cli {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/json/json_document.h"
-#include "runtime/request_client.h"
+#include "client/request_client.h"
 
 namespace waggle::cli {
 

@@ -10,12 +10,12 @@
 
 #include <fmt/format.h>
 
+#include "client/patch_key.h"
 #include "features/tasks/task_filter.h"
 #include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "runtime/io/system_clock.h"
-#include "runtime/patch_key.h"
 
 namespace waggle::cli {
 namespace {

@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "client/request_client.h"
 #include "ops/builders.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
@@ -14,7 +15,6 @@
 #include "protocol/values/detached.h"
 #include "protocol/writes/request_note.h"
 #include "protocol/writes/time_to_live.h"
-#include "runtime/request_client.h"
 
 namespace waggle::cli {
 namespace {

@@ -116,7 +116,7 @@ struct RefusedListed {
   std::vector<KeptRefusal> writes{};  // all, or those that the command has affected
 };
 // The coordinator waits for the bytes of these queued values before it takes the write. Repeated
-// until it has them; see runtime/agent_values.h.
+// until it has them; see runtime/agent/agent_values.h.
 struct UploadWanted {
   static constexpr DeliveryKind kKind{31};
   OwnThrough write;

@@ -15,6 +15,7 @@
 #include "cli/config/config.h"
 #include "cli/guard/scripts.h"
 #include "cli/guard/shell_text.h"
+#include "client/request_client.h"
 #include "crdt/amount.h"
 #include "crdt/op_bytes.h"
 #include "features/claims/path_list.h"
@@ -24,7 +25,6 @@
 #include "ops/op_words.h"
 #include "ops/whole_values.h"
 #include "protocol/writes/shape.h"
-#include "runtime/request_client.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
 

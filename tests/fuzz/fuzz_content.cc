@@ -9,7 +9,7 @@
 #include "base/json/json_document.h"
 #include "base/text.h"
 #include "protocol/values/content_check.h"
-#include "runtime/large_value_cache.h"
+#include "runtime/agent/large_value_cache.h"
 #include "tests/fuzz/target.h"
 
 namespace waggle::fuzz_content {

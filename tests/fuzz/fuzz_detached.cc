@@ -15,11 +15,11 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/json/json_document.h"
+#include "client/value_stream.h"
 #include "features/tasks/task.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
 #include "protocol/values/detached.h"
-#include "runtime/value_stream.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
 

@@ -21,7 +21,7 @@
 
 #include "agent/agent.h"
 #include "protocol/calls/writes.h"
-#include "runtime/agent_runtime.h"
+#include "runtime/agent/agent_runtime.h"
 
 namespace waggle {
 namespace {

@@ -1,4 +1,4 @@
-#include "runtime/handler_pool.h"
+#include "runtime/agent/handler_pool.h"
 
 #include <atomic>
 #include <future>

@@ -1,4 +1,4 @@
-#include "runtime/memory_budget.h"
+#include "runtime/server/memory_budget.h"
 
 #include <cstdlib>
 #include <filesystem>

@@ -4,10 +4,10 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "client/message_port.h"
+#include "client/request_client.h"
 #include "protocol/messages/realtime.h"
 #include "protocol/messages/session.h"
-#include "runtime/message_port.h"
-#include "runtime/request_client.h"
 
 namespace waggle {
 namespace {

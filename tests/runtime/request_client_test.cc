@@ -1,6 +1,6 @@
 // RequestClient over a port that loses messages: what a write means when answers do not come.
 
-#include "runtime/request_client.h"
+#include "client/request_client.h"
 
 #include <algorithm>
 #include <deque>
@@ -11,12 +11,12 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "client/message_port.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/values.h"
 #include "protocol/messages/writes.h"
-#include "runtime/coordinator_runtime.h"
-#include "runtime/message_port.h"
+#include "runtime/server/coordinator_runtime.h"
 #include "tests/cpp/scratch.h"
 
 using namespace waggle;

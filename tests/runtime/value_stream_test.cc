@@ -1,6 +1,6 @@
 // Streaming a value into chunks and back, plain and sealed.
 
-#include "runtime/value_stream.h"
+#include "client/value_stream.h"
 
 #include <array>
 #include <memory>

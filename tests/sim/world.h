@@ -138,7 +138,7 @@ class World {
   void send_of_coordinator(const Send& send);
   void send_of_agent(std::size_t n, const Send& send);
   void on_delivery(std::size_t n, const Delivery& delivery);
-  // Does what runtime/agent_values.h does for an agent.
+  // Does what runtime/agent/agent_values.h does for an agent.
   void upload(std::size_t n, const UploadWanted& wanted);
   void on_agent_turn(std::size_t n);
   void on_twin(const Event& event);

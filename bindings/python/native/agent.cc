@@ -25,12 +25,12 @@
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
 #include "bindings/python/native/transfers.h"
+#include "client/inherited_attempt.h"
 #include "features/realtime/calls.h"
 #include "ops/call_queue.h"
 #include "ops/instance_finder.h"
 #include "ops/interval_mode.h"
 #include "ops/value_json.h"
-#include "runtime/inherited_attempt.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::python {

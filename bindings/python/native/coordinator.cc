@@ -16,7 +16,7 @@
 #include "ops/config/section_settings.h"
 #include "ops/repeated_offers.h"
 #include "ops/value_json.h"
-#include "runtime/coordinator_runtime.h"
+#include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::python {
 namespace {

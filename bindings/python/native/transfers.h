@@ -7,7 +7,7 @@
 #include <string>
 
 #include "bindings/python/native/support.h"
-#include "runtime/value_stream.h"
+#include "client/value_stream.h"
 
 namespace waggle::python {
 

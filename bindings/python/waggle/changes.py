@@ -53,7 +53,7 @@ def _split(cursor: str) -> tuple[str, int]:
 def backlog_base(cursor: str | int) -> int:
     """BASE of a cursor within a backlog, EPOCH.BASE@REVISION, or else 0.
 
-    runtime/request_client.h explains that form.
+    client/request_client.h explains that form.
     """
     found = re.match(r"\w+\.(\d{1,18})@", str(cursor))
     return int(found[1]) if found else 0

@@ -2,11 +2,11 @@
 
 #include <functional>
 
+#include "client/following_port.h"
 #include "gateway/http/api/copy_stamps.h"
 #include "gateway/http/api/read_budget.h"
 #include "ops/client_executor.h"
-#include "runtime/backend.h"
-#include "runtime/following_port.h"
+#include "runtime/server/backend.h"
 
 namespace waggle::gateway::http {
 

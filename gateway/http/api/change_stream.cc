@@ -8,11 +8,11 @@
 
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "client/conversation.h"
 #include "crdt/sequence/sequence_steps.h"
 #include "ops/record_json.h"
 #include "protocol/messages/queries.h"
 #include "protocol/queries/await_progress.h"
-#include "runtime/conversation.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 

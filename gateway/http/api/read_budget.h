@@ -9,8 +9,8 @@
 #include <optional>
 #include <utility>
 
+#include "client/message_port.h"
 #include "gateway/namespace.h"
-#include "runtime/message_port.h"
 
 namespace waggle::gateway::http {
 

@@ -7,8 +7,8 @@
 #include <memory>
 #include <vector>
 
+#include "client/message_port.h"
 #include "gateway/namespace.h"
-#include "runtime/message_port.h"
 
 namespace waggle::gateway::http {
 

@@ -6,12 +6,12 @@
 #include "base/base64.h"
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "client/conversation.h"
 #include "gateway/http/api/operation_call.h"
 #include "gateway/http/api/value_routes.h"
 #include "ops/table/rows.h"
 #include "protocol/messages/values.h"
 #include "protocol/sessions/actor.h"
-#include "runtime/conversation.h"
 #include "runtime/io/random.h"
 
 namespace waggle::gateway::http {

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/json/document_fields.h"
+#include "client/request_client.h"
 #include "protocol/messages/session.h"
-#include "runtime/request_client.h"
 
 namespace waggle::gateway::http {
 namespace {

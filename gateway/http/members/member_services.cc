@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "runtime/following_port.h"
+#include "client/following_port.h"
 
 namespace waggle::gateway::http {
 namespace {

@@ -10,8 +10,8 @@
 #include "gateway/http/api/read_budget.h"
 #include "gateway/http/transport/blocking_pool.h"
 #include "ops/call_runner.h"
-#include "runtime/agent_runtime.h"
-#include "runtime/backend.h"
+#include "runtime/agent/agent_runtime.h"
+#include "runtime/server/backend.h"
 
 namespace waggle::gateway::http {
 

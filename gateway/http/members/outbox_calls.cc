@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 
 #include "base/json/document_fields.h"
+#include "client/request_client.h"
 #include "protocol/calls/writes.h"
 #include "protocol/messages/queries.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/system_clock.h"
-#include "runtime/request_client.h"
 
 namespace waggle::gateway::http {
 namespace {

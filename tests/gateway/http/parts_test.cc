@@ -5,7 +5,7 @@
 #include "gateway/http/api/metrics_format.h"
 #include "gateway/http/api/response_cache.h"
 #include "gateway/http/transport/url.h"
-#include "runtime/health_checks.h"
+#include "runtime/monitoring/health_checks.h"
 
 namespace waggle::gateway::http {
 
