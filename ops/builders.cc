@@ -7,8 +7,8 @@
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
-#include "ops/durations.h"
-#include "ops/secret_masking.h"
+#include "ops/input/durations.h"
+#include "ops/workers/secret_masking.h"
 
 namespace waggle::cli {
 namespace {

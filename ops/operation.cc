@@ -7,9 +7,9 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
-#include "ops/nearest.h"
-#include "ops/normalize.h"
-#include "ops/op_fields.h"
+#include "ops/input/nearest.h"
+#include "ops/input/normalize.h"
+#include "ops/input/op_fields.h"
 #include "ops/presence/dropped_calls.h"
 #include "ops/table/rows.h"
 

@@ -13,10 +13,10 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/arguments.h"
-#include "ops/footprint.h"
-#include "ops/observed.h"
-#include "ops/parameter.h"
+#include "ops/executor/observed.h"
+#include "ops/input/arguments.h"
+#include "ops/input/parameter.h"
+#include "ops/ordering/footprint.h"
 #include "protocol/event.h"
 #include "protocol/writes/task_attempt.h"
 

@@ -7,7 +7,7 @@
 
 #include "bindings/cpp/proposal_view.h"
 #include "bindings/cpp/swarm_agent_parts.h"
-#include "ops/agent_events.h"
+#include "ops/executor/agent_events.h"
 
 namespace waggle {
 

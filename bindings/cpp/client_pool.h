@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle {
 

@@ -2,7 +2,7 @@
 
 #include "base/element.h"
 #include "bindings/cpp/convert.h"
-#include "ops/value_json.h"
+#include "ops/json/value_json.h"
 
 namespace waggle {
 

@@ -10,7 +10,7 @@
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/synchronizer_parts.h"
 #include "features/mail/mail.h"
-#include "ops/waits.h"
+#include "ops/queries/waits.h"
 #include "runtime/io/random.h"
 
 namespace waggle {

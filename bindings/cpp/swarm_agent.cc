@@ -14,7 +14,7 @@
 #include "bindings/cpp/proposal_view.h"
 #include "bindings/cpp/subscription_options.h"
 #include "bindings/cpp/swarm_agent_parts.h"
-#include "ops/agent_events.h"
+#include "ops/executor/agent_events.h"
 #include "protocol/keys/decision_keys.h"
 #include "runtime/agent/agent_runtime.h"
 #include "runtime/io/blocked_signals.h"

@@ -17,7 +17,7 @@
 #include "bindings/cpp/client_pool.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/exit_hook.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "protocol/calls/link.h"
 #include "runtime/agent/agent_runtime.h"
 

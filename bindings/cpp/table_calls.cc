@@ -8,7 +8,7 @@
 
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "bindings/cpp/synchronizer_parts.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/writes.h"

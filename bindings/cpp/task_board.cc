@@ -22,10 +22,10 @@
 #include "features/tasks/task.h"
 #include "features/tasks/task_filter.h"
 #include "ops/builders.h"
+#include "ops/input/timestamp.h"
 #include "ops/queries/inspection.h"
-#include "ops/timestamp.h"
-#include "ops/waits.h"
-#include "ops/worker_times.h"
+#include "ops/queries/waits.h"
+#include "ops/workers/worker_times.h"
 #include "protocol/keys/work_keys.h"
 #include "runtime/io/random.h"
 

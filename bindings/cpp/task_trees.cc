@@ -13,7 +13,7 @@
 #include "features/tasks/task.h"
 #include "ops/builders.h"
 #include "ops/queries/tasks.h"
-#include "ops/worker_times.h"
+#include "ops/workers/worker_times.h"
 #include "runtime/io/random.h"
 
 namespace waggle {

@@ -16,7 +16,7 @@
 #include "base/parse_number.h"
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 
 namespace waggle::cli {
 

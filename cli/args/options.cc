@@ -16,8 +16,8 @@
 #include "cli/args/serve_settings.h"
 #include "cli/commands/cluster.h"
 #include "cli/process/output.h"
-#include "ops/interval_mode.h"
-#include "ops/nearest.h"
+#include "ops/input/interval_mode.h"
+#include "ops/input/nearest.h"
 
 namespace waggle::cli {
 namespace {

@@ -10,8 +10,8 @@
 #include "cli/process/value_files.h"
 #include "crdt/amount.h"
 #include "features/presence/region.h"
-#include "ops/op_fields.h"
-#include "ops/op_words.h"
+#include "ops/input/op_fields.h"
+#include "ops/input/op_words.h"
 
 namespace waggle::cli {
 namespace {

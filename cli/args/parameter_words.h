@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/parameter.h"
+#include "ops/input/parameter.h"
 
 namespace waggle::cli {
 

@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "ops/delivery_parameters.h"
-#include "ops/durations.h"
+#include "ops/input/delivery_parameters.h"
+#include "ops/input/durations.h"
 #include "protocol/keys/decision_keys.h"
 
 namespace waggle::cli {

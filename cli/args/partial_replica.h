@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cli/args/options.h"
-#include "ops/parameter.h"
+#include "ops/input/parameter.h"
 #include "protocol/sessions/subscription.h"
 
 namespace waggle::cli {

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "ops/parameter.h"
+#include "ops/input/parameter.h"
 
 namespace waggle::cli {
 

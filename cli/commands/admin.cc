@@ -10,8 +10,8 @@
 #include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
-#include "ops/record_json.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 
 namespace waggle::cli {
 namespace {

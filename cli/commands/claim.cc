@@ -15,8 +15,8 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/path_pattern.h"
 #include "features/tasks/task.h"
-#include "ops/durations.h"
-#include "ops/record_json.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "protocol/calls/claim_end.h"
 
 namespace waggle::cli {

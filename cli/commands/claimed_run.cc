@@ -23,7 +23,7 @@
 #include "cli/process/watchdog.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
-#include "ops/worker_times.h"
+#include "ops/workers/worker_times.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/random.h"
 

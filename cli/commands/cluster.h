@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cli/args/options.h"
-#include "ops/parameter.h"
+#include "ops/input/parameter.h"
 
 namespace waggle::cli {
 

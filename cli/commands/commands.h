@@ -12,7 +12,7 @@
 #include "cli/config/config.h"
 #include "client/request_client.h"
 #include "memory/snapshot/snapshot_format.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "runtime/agent/agent_runtime.h"
 
 namespace waggle {

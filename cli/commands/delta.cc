@@ -6,7 +6,7 @@
 #include "cli/commands/feed.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/record_json.h"
+#include "ops/json/record_json.h"
 #include "protocol/keys/keyspace.h"
 
 namespace waggle::cli {

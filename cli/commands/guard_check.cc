@@ -12,7 +12,7 @@
 #include "cli/guard/hooks.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 
 namespace waggle::cli {
 namespace {

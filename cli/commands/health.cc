@@ -1,5 +1,5 @@
 
-#include "ops/health.h"
+#include "ops/queries/health.h"
 
 #include <fmt/format.h>
 

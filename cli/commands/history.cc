@@ -11,9 +11,9 @@
 #include "base/limits.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
+#include "ops/json/value_json.h"
 #include "ops/queries/state_diff.h"
-#include "ops/value_json.h"
 
 namespace waggle::cli {
 namespace {

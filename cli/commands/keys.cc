@@ -14,7 +14,7 @@
 #include "cli/config/pattern_hints.h"
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "protocol/sessions/instance.h"
 #include "runtime/io/keys/group_keys.h"
 #include "runtime/io/keys/key_file.h"

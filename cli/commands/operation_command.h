@@ -5,7 +5,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::cli {
 

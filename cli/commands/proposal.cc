@@ -13,11 +13,11 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "consensus/proposal_terms.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "ops/presence/values.h"
 #include "ops/queries/proposals.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
 #include "protocol/messages/rounds.h"
 
 namespace waggle::cli {

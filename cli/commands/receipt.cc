@@ -8,9 +8,9 @@
 
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/conflicts.h"
-#include "ops/record_json.h"
 #include "resolver/replay.h"
 
 namespace waggle::cli {

@@ -13,7 +13,7 @@
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
-#include "ops/record_json.h"
+#include "ops/json/record_json.h"
 #include "runtime/io/addresses/beacon.h"
 
 namespace waggle::cli {

@@ -17,8 +17,8 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
 #include "protocol/values/sealed.h"
 #include "runtime/io/keys/group_keys.h"
 

@@ -5,7 +5,7 @@
 
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 
 namespace waggle::cli {
 

@@ -30,8 +30,8 @@
 #include "cli/snapshots/snapshot_schedule.h"
 #include "gateway/http/auth/valid_tokens.h"
 #include "memory/snapshot/erasures.h"
-#include "ops/durations.h"
-#include "ops/record_json.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/server/coordinator_runtime.h"
 

@@ -8,8 +8,8 @@
 #include "cli/commands/cluster.h"
 #include "cli/process/output.h"
 #include "cluster/node.h"
-#include "ops/durations.h"
-#include "ops/record_json.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cli {

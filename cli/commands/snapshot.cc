@@ -15,7 +15,7 @@
 #include "memory/database/store_directory.h"
 #include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "resolver/receipt.h"
 #include "runtime/io/random.h"
 #include "runtime/io/snapshot_socket.h"

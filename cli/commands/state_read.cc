@@ -6,9 +6,9 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "cli/process/value_files.h"
-#include "ops/field_values.h"
+#include "ops/json/field_values.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
 
 namespace waggle::cli {
 namespace {

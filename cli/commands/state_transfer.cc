@@ -20,9 +20,9 @@
 #include "cli/process/line_reader.h"
 #include "cli/process/output.h"
 #include "cli/process/value_files.h"
-#include "ops/op_fields.h"
-#include "ops/transfer.h"
-#include "ops/whole_values.h"
+#include "ops/history/transfer.h"
+#include "ops/input/op_fields.h"
+#include "ops/json/whole_values.h"
 
 namespace waggle::cli {
 namespace {

@@ -17,8 +17,8 @@
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
 #include "client/temporary_failure.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/history.h"
-#include "ops/record_json.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/addresses/endpoint.h"
 

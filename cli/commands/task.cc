@@ -9,9 +9,9 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "features/tasks/limits.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/tasks.h"
-#include "ops/record_json.h"
 
 namespace waggle::cli {
 namespace {

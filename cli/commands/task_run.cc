@@ -24,9 +24,9 @@
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/builders.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
-#include "ops/worker_times.h"
+#include "ops/workers/worker_times.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/system_clock.h"
 

@@ -11,7 +11,7 @@
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
-#include "ops/agent_executor.h"
+#include "ops/executor/agent_executor.h"
 #include "ops/presence/presence_json.h"
 #include "ops/realtime/realtime_json.h"
 #include "protocol/calls/presence.h"

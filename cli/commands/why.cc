@@ -8,7 +8,7 @@
 
 #include "base/shell_word.h"
 #include "cli/commands/operation_command.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 
 namespace waggle::cli {
 namespace {

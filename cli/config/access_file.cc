@@ -12,7 +12,7 @@
 #include "cli/config/config_digest.h"
 #include "cli/config/pattern_hints.h"
 #include "ops/config/config_value.h"
-#include "ops/nearest.h"
+#include "ops/input/nearest.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {

@@ -19,7 +19,7 @@
 #include "features/presence/limits.h"
 #include "ops/config/section_settings.h"
 #include "ops/config/setting.h"
-#include "ops/nearest.h"
+#include "ops/input/nearest.h"
 #include "protocol/writes/shape.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"

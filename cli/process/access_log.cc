@@ -12,7 +12,7 @@
 #include "base/json/json_document.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 
 namespace waggle::cli {
 namespace {

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "cli/process/output.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cli {

@@ -17,8 +17,8 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "base/text.h"
-#include "ops/record_json.h"
-#include "ops/reports.h"
+#include "ops/input/reports.h"
+#include "ops/json/record_json.h"
 #include "protocol/calls/rounds.h"
 
 namespace waggle::cli {

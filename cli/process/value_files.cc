@@ -18,7 +18,7 @@
 
 #include "base/base64.h"
 #include "cli/process/output.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "protocol/calls/writes.h"
 #include "protocol/values/content_check.h"
 

@@ -17,8 +17,8 @@
 #include "gateway/http/api/value_routes.h"
 #include "gateway/http/auth/origin.h"
 #include "gateway/http/members/outbox_calls.h"
-#include "ops/health.h"
-#include "ops/nearest.h"
+#include "ops/input/nearest.h"
+#include "ops/queries/health.h"
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/system_clock.h"
 

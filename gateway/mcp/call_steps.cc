@@ -6,7 +6,7 @@
 #include "features/mail/mail.h"
 #include "gateway/mcp/results.h"
 #include "gateway/mcp/warnings.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 
 namespace waggle::gateway::mcp {
 

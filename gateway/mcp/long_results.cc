@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 #include "runtime/io/random.h"
 
 namespace waggle::gateway::mcp {

@@ -13,7 +13,7 @@
 
 #include "base/mutex.h"
 #include "gateway/mcp/result_pages.h"
-#include "ops/arguments.h"
+#include "ops/input/arguments.h"
 
 namespace waggle::gateway::mcp {
 

@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "client/request_client.h"
 #include "gateway/mcp/result_pages.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 
 namespace waggle::gateway::mcp {
 namespace {

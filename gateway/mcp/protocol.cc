@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 #include "gateway/mcp/advice.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 
 namespace waggle::gateway::mcp {
 namespace {

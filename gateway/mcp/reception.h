@@ -6,7 +6,7 @@
 
 #include "base/json/json_document.h"
 #include "gateway/namespace.h"
-#include "ops/observed.h"
+#include "ops/executor/observed.h"
 
 namespace waggle::gateway::mcp {
 

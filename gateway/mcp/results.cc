@@ -7,7 +7,7 @@
 #include "gateway/mcp/advice.h"
 #include "gateway/mcp/paging.h"
 #include "gateway/mcp/sessionless.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 
 namespace waggle::gateway::mcp {
 namespace {

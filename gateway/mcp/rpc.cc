@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "ops/json_lines.h"
+#include "ops/input/json_lines.h"
 #include "ops/presence/dropped_calls.h"
 
 namespace waggle::gateway::mcp {

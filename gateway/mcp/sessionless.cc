@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "ops/call_queue.h"
-#include "ops/durations.h"
-#include "ops/op_fields.h"
+#include "ops/executor/call_queue.h"
+#include "ops/input/durations.h"
+#include "ops/input/op_fields.h"
 #include "protocol/calls/claims.h"
 
 namespace waggle::gateway::mcp {

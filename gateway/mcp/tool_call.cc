@@ -9,9 +9,9 @@
 #include "base/text.h"
 #include "gateway/mcp/paging.h"
 #include "gateway/mcp/sessionless.h"
-#include "ops/call_queue.h"
-#include "ops/normalize.h"
-#include "ops/op_fields.h"
+#include "ops/executor/call_queue.h"
+#include "ops/input/normalize.h"
+#include "ops/input/op_fields.h"
 #include "protocol/calls/claims.h"
 #include "runtime/io/random.h"
 

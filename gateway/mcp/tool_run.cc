@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "gateway/mcp/results.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 
 namespace waggle::gateway::mcp {
 namespace {

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "gateway/mcp/protocol.h"
-#include "ops/agent_events.h"
+#include "ops/executor/agent_events.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::gateway::mcp {

@@ -10,8 +10,8 @@
 
 #include "gateway/mcp/results.h"
 #include "gateway/mcp/tool_run.h"
-#include "ops/call_queue.h"
-#include "ops/instance_finder.h"
+#include "ops/executor/call_queue.h"
+#include "ops/executor/instance_finder.h"
 
 namespace waggle::gateway::mcp {
 

@@ -7,7 +7,7 @@
 #include "features/claims/path_pattern.h"
 #include "features/tasks/task.h"
 #include "gateway/mcp/advice.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 
 namespace waggle::gateway::mcp {
 namespace {

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "base/parse_number.h"
-#include "ops/durations.h"
-#include "ops/nearest.h"
+#include "ops/input/durations.h"
+#include "ops/input/nearest.h"
 
 namespace waggle::cli {
 

@@ -13,8 +13,8 @@
 #include "features/time_zones/time_zone.h"
 #include "ops/builders.h"
 #include "ops/config/config_value.h"
-#include "ops/durations.h"
-#include "ops/nearest.h"
+#include "ops/input/durations.h"
+#include "ops/input/nearest.h"
 #include "protocol/writes/shape.h"
 
 namespace waggle::cli {

@@ -4,12 +4,12 @@
 #include <ranges>
 
 #include "features/realtime/calls.h"
-#include "ops/agent_events.h"
-#include "ops/delivery_parameters.h"
+#include "ops/executor/agent_events.h"
+#include "ops/input/delivery_parameters.h"
+#include "ops/json/record_json.h"
 #include "ops/presence/presence_json.h"
 #include "ops/queries/records.h"
 #include "ops/realtime/realtime_json.h"
-#include "ops/record_json.h"
 #include "ops/tree/replies.h"
 #include "protocol/all_calls.h"
 #include "protocol/calls/claim_end.h"

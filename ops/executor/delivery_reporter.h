@@ -8,10 +8,10 @@
 #include <set>
 #include <utility>
 
-#include "ops/call_scheduler.h"
 #include "ops/executor/direct_calls.h"
 #include "ops/executor/link_monitor.h"
 #include "ops/executor/request_table.h"
+#include "ops/ordering/call_scheduler.h"
 
 namespace waggle {
 struct ClaimWaits;

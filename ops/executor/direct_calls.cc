@@ -2,8 +2,8 @@
 
 #include "agent/agent.h"
 #include "agent/claims/own_claims.h"
-#include "ops/agent_events.h"
-#include "ops/client_worker.h"
+#include "ops/executor/agent_events.h"
+#include "ops/executor/client_worker.h"
 #include "ops/tree/client_calls.h"
 #include "protocol/calls/tree.h"
 #include "protocol/keys/tree_keys.h"

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "ops/call_runner.h"
+#include "ops/executor/call_runner.h"
 #include "ops/executor/link_monitor.h"
 #include "ops/executor/request_table.h"
 

@@ -7,9 +7,9 @@
 #include <memory>
 #include <optional>
 
-#include "ops/call_scheduler.h"
 #include "ops/executor/agent_callbacks.h"
-#include "ops/running_handlers.h"
+#include "ops/ordering/call_scheduler.h"
+#include "ops/ordering/running_handlers.h"
 
 namespace waggle::cli {
 

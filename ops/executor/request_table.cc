@@ -1,6 +1,6 @@
 #include "ops/executor/request_table.h"
 
-#include "ops/agent_events.h"
+#include "ops/executor/agent_events.h"
 
 namespace waggle::cli {
 

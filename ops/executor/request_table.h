@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "ops/executor/agent_callbacks.h"
-#include "ops/open_requests.h"
 #include "ops/operation.h"
+#include "ops/ordering/open_requests.h"
 
 namespace waggle {
 struct WriteSettled;

@@ -4,7 +4,7 @@
 
 #include "features/presence/checks.h"
 #include "features/presence/region.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/values.h"
 

@@ -5,8 +5,8 @@
 
 #include "base/text.h"
 #include "features/presence/blocking.h"
-#include "ops/nearest.h"
-#include "ops/op_fields.h"
+#include "ops/input/nearest.h"
+#include "ops/input/op_fields.h"
 #include "ops/operation.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/presence_json.h"

@@ -11,8 +11,8 @@
 #include "base/json/json_document.h"
 #include "base/status.h"
 #include "features/presence/calls.h"
-#include "ops/arguments.h"
-#include "ops/parameter.h"
+#include "ops/input/arguments.h"
+#include "ops/input/parameter.h"
 
 namespace waggle::cli {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "features/presence/geometry.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 
 namespace waggle::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "features/presence/calls.h"
-#include "ops/arguments.h"
+#include "ops/input/arguments.h"
 
 namespace waggle::cli {
 

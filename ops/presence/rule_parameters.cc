@@ -10,10 +10,10 @@
 #include "features/presence/checks.h"
 #include "features/presence/region.h"
 #include "features/time_zones/time_zone.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
+#include "ops/input/timestamp.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/values.h"
-#include "ops/timestamp.h"
 
 namespace waggle::cli {
 namespace {

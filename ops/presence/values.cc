@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "features/presence/region.h"
-#include "ops/op_fields.h"
-#include "ops/timestamp.h"
+#include "ops/input/op_fields.h"
+#include "ops/input/timestamp.h"
 
 namespace waggle::cli {
 namespace {

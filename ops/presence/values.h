@@ -9,7 +9,7 @@
 
 #include <waggle/presence_types.h>
 
-#include "ops/arguments.h"
+#include "ops/input/arguments.h"
 #include "ops/operation.h"
 
 namespace waggle::cli {

@@ -2,7 +2,7 @@
 
 // Reconstructs from the operation log what an agent did and how a task was worked on.
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "ops/operation.h"
 
 namespace waggle::cli {

@@ -8,9 +8,9 @@
 #include "base/parse_number.h"
 #include "base/text.h"
 #include "features/tree/conflicts.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
 #include "protocol/sessions/actor.h"
 #include "resolver/receipt.h"
 

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "protocol/messages/session.h"
 #include "protocol/values/counter_shares.h"
 

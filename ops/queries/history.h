@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::cli {
 

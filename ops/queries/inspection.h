@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "protocol/queries/inspection.h"
 
 namespace waggle::cli {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/history.h"
-#include "ops/record_json.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <deque>
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "protocol/queries/history.h"
 
 namespace waggle::cli {

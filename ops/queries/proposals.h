@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "consensus/proposal.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::cli {
 

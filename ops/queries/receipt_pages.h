@@ -3,7 +3,7 @@
 // Pages of receipts without their values, and single receipts. Within its key, a receipt is named
 // "REVISION.NUMBER".
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "ops/operation.h"
 
 namespace waggle::cli {

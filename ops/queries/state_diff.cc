@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "ops/json/value_json.h"
 #include "ops/queries/history.h"
-#include "ops/value_json.h"
 
 namespace waggle::cli {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::cli {
 

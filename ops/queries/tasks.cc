@@ -12,9 +12,9 @@
 
 #include "client/patch_key.h"
 #include "features/tasks/task_filter.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cli {

@@ -8,7 +8,7 @@
 
 #include "features/claims/claim_record.h"
 #include "features/tasks/task.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::cli {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/base64.h"
-#include "ops/agent_events.h"
+#include "ops/executor/agent_events.h"
 
 namespace waggle::cli {
 namespace {

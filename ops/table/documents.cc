@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "protocol/calls/writes.h"
 #include "runtime/io/random.h"
 

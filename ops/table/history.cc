@@ -8,15 +8,15 @@
 
 #include "base/limits.h"
 #include "base/text.h"
-#include "ops/op_fields.h"
-#include "ops/purge.h"
+#include "ops/history/purge.h"
+#include "ops/history/restore.h"
+#include "ops/history/revert.h"
+#include "ops/history/transfer.h"
+#include "ops/input/op_fields.h"
+#include "ops/json/record_json.h"
+#include "ops/json/whole_values.h"
 #include "ops/queries/state_diff.h"
-#include "ops/record_json.h"
-#include "ops/restore.h"
-#include "ops/revert.h"
 #include "ops/table/rows.h"
-#include "ops/transfer.h"
-#include "ops/whole_values.h"
 #include "protocol/sessions/instance.h"
 
 namespace waggle::cli {

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "features/tasks/task.h"
 #include "features/tasks/task_filter.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "ops/queries/activity.h"
 #include "ops/queries/key_browser.h"
 #include "ops/queries/receipt_pages.h"

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "features/mail/mail.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
+#include "ops/queries/waits.h"
 #include "ops/table/rows.h"
-#include "ops/waits.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
 #include "runtime/io/random.h"

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "ops/presence/parameters.h"
 #include "ops/table/documents.h"
 #include "ops/table/rows.h"

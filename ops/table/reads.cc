@@ -5,10 +5,10 @@
 
 #include "base/glob.h"
 #include "ops/builders.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
+#include "ops/json/record_json.h"
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
-#include "ops/record_json.h"
 #include "ops/table/rows.h"
 #include "protocol/messages/session.h"
 #include "protocol/sessions/bound_cursor.h"

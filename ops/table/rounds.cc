@@ -7,14 +7,14 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "ops/agent_events.h"
-#include "ops/client_executor.h"
-#include "ops/durations.h"
-#include "ops/op_fields.h"
+#include "ops/executor/agent_events.h"
+#include "ops/executor/client_executor.h"
+#include "ops/input/durations.h"
+#include "ops/input/op_fields.h"
+#include "ops/input/timestamp.h"
+#include "ops/json/record_json.h"
 #include "ops/presence/parameters.h"
-#include "ops/record_json.h"
 #include "ops/table/rows.h"
-#include "ops/timestamp.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,7 +1,7 @@
 // Operations on the agent itself.
 
 #include "base/ids.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "ops/table/rows.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/writes.h"

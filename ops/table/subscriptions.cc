@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "ops/delivery_parameters.h"
-#include "ops/op_fields.h"
+#include "ops/input/delivery_parameters.h"
+#include "ops/input/op_fields.h"
 #include "ops/table/rows.h"
 
 namespace waggle::cli {

@@ -5,7 +5,7 @@
 
 #include "features/tasks/task.h"
 #include "ops/builders.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "ops/queries/tasks.h"
 #include "ops/table/rows.h"
 #include "ops/table/tasks.h"

@@ -3,8 +3,8 @@
 // The declarations that a row can give as Operation::touches. Except for command(), the row's
 // effect says whether the call changes what it touches.
 
-#include "ops/footprint.h"
 #include "ops/operation.h"
+#include "ops/ordering/footprint.h"
 
 namespace waggle::cli::touches {
 

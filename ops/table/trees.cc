@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "features/tree/calls.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 #include "ops/presence/values.h"
 #include "ops/table/rows.h"
 #include "ops/tree/client_calls.h"

@@ -7,12 +7,12 @@
 
 #include "base/element.h"
 #include "ops/builders.h"
-#include "ops/field_values.h"
-#include "ops/op_fields.h"
-#include "ops/op_words.h"
+#include "ops/input/op_fields.h"
+#include "ops/input/op_words.h"
+#include "ops/json/field_values.h"
+#include "ops/json/value_json.h"
 #include "ops/table/rows.h"
 #include "ops/table/write_parts.h"
-#include "ops/value_json.h"
 #include "resolver/update.h"
 
 namespace waggle::cli {

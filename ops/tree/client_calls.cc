@@ -9,7 +9,7 @@
 #include "base/overload.h"
 #include "features/tree/planner.h"
 #include "features/tree/queries.h"
-#include "ops/record_json.h"
+#include "ops/json/record_json.h"
 #include "ops/tree/replies.h"
 #include "protocol/calls/tree.h"
 #include "protocol/messages/session.h"

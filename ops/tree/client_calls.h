@@ -2,7 +2,7 @@
 
 // Runs tree operations without a replica, by fetching the records that each one needs.
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle {
 class Agent;

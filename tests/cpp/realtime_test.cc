@@ -5,7 +5,7 @@
 #include <boost/test/unit_test.hpp>
 #include <waggle/realtime.h>
 
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "tests/cpp/scratch.h"
 #include "tests/features/realtime/counting_game.h"
 

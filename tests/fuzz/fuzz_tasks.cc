@@ -12,7 +12,7 @@
 #include "features/tasks/rate.h"
 #include "features/tasks/task.h"
 #include "features/tasks/task_filter.h"
-#include "ops/timestamp.h"
+#include "ops/input/timestamp.h"
 #include "tests/fuzz/target.h"
 
 namespace waggle::fuzz_tasks {

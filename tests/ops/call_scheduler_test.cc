@@ -1,4 +1,4 @@
-#include "ops/call_scheduler.h"
+#include "ops/ordering/call_scheduler.h"
 
 #include <map>
 #include <string>

@@ -1,4 +1,4 @@
-#include "ops/delivery_queue.h"
+#include "ops/executor/delivery_queue.h"
 
 #include <boost/test/unit_test.hpp>
 #include <poll.h>

@@ -1,9 +1,9 @@
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 
 #include <boost/test/unit_test.hpp>
 
 #include "base/size_text.h"
-#include "ops/timestamp.h"
+#include "ops/input/timestamp.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,9 +5,9 @@
 #include <boost/test/unit_test.hpp>
 
 #include "memory/rocksdb_store.h"
-#include "ops/agent_executor.h"
-#include "ops/call_queue.h"
-#include "ops/client_executor.h"
+#include "ops/executor/agent_executor.h"
+#include "ops/executor/call_queue.h"
+#include "ops/executor/client_executor.h"
 #include "protocol/calls/writes.h"
 #include "tests/cpp/scratch.h"
 

@@ -1,4 +1,4 @@
-#include "ops/json_lines.h"
+#include "ops/input/json_lines.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -1,4 +1,4 @@
-#include "ops/nearest.h"
+#include "ops/input/nearest.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -1,4 +1,4 @@
-#include "ops/op_words.h"
+#include "ops/input/op_words.h"
 
 #include <boost/test/unit_test.hpp>
 

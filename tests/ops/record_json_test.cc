@@ -1,4 +1,4 @@
-#include "ops/record_json.h"
+#include "ops/json/record_json.h"
 
 #include <boost/test/unit_test.hpp>
 

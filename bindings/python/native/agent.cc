@@ -27,10 +27,10 @@
 #include "bindings/python/native/transfers.h"
 #include "client/inherited_attempt.h"
 #include "features/realtime/calls.h"
-#include "ops/call_queue.h"
-#include "ops/instance_finder.h"
-#include "ops/interval_mode.h"
-#include "ops/value_json.h"
+#include "ops/executor/call_queue.h"
+#include "ops/executor/instance_finder.h"
+#include "ops/input/interval_mode.h"
+#include "ops/json/value_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::python {

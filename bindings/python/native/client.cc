@@ -5,8 +5,8 @@
 
 #include "bindings/python/native/support.h"
 #include "bindings/python/native/transfers.h"
-#include "ops/call_queue.h"
-#include "ops/client_executor.h"
+#include "ops/executor/call_queue.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::python {
 namespace {

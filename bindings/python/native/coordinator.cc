@@ -14,8 +14,8 @@
 #include "coordinator/schedules/schedule_document.h"
 #include "features/realtime/checks.h"
 #include "ops/config/section_settings.h"
+#include "ops/json/value_json.h"
 #include "ops/repeated_offers.h"
-#include "ops/value_json.h"
 #include "runtime/server/coordinator_runtime.h"
 
 namespace waggle::python {

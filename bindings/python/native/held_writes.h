@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "agent/writing/write_start.h"
-#include "ops/footprint.h"
 #include "ops/operation.h"
+#include "ops/ordering/footprint.h"
 #include "protocol/calls/claims.h"
 #include "protocol/keys/keyspace.h"
 

@@ -7,9 +7,9 @@
 #include "bindings/python/native/support.h"
 #include "memory/forks.h"
 #include "ops/config/client_settings.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "ops/operation.h"
-#include "ops/secret_masking.h"
+#include "ops/workers/secret_masking.h"
 #include "protocol/calls/rounds.h"
 #include "runtime/io/addresses/endpoint.h"
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "ops/record_json.h"
-#include "ops/reports.h"
+#include "ops/input/reports.h"
+#include "ops/json/record_json.h"
 
 namespace waggle::python {
 

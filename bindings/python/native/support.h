@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "memory/forks.h"
-#include "ops/arguments.h"
+#include "ops/input/arguments.h"
 
 namespace waggle::cli {
 struct ClientOptions;

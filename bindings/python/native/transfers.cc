@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/base64.h"
-#include "ops/op_fields.h"
+#include "ops/input/op_fields.h"
 
 namespace waggle::python {
 namespace {

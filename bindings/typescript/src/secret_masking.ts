@@ -1,5 +1,5 @@
 // Hides the secrets in this process's environment from the text of a task's failure, by the same
-// rule as ops/secret_masking.cc.
+// rule as ops/workers/secret_masking.cc.
 
 const SECRET_NAME =
   /(key|token|secret|pass(word|wd|phrase)?|_pwd|credential|auth|_pat|webhook)s?(?![a-z])/i;

@@ -5,7 +5,7 @@
 #include "client/following_port.h"
 #include "gateway/http/api/copy_stamps.h"
 #include "gateway/http/api/read_budget.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 #include "runtime/server/backend.h"
 
 namespace waggle::gateway::http {

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "client/conversation.h"
 #include "crdt/sequence/sequence_steps.h"
-#include "ops/record_json.h"
+#include "ops/json/record_json.h"
 #include "protocol/messages/queries.h"
 #include "protocol/queries/await_progress.h"
 #include "runtime/io/random.h"

@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "gateway/http/transport/url.h"
-#include "ops/parameter.h"
+#include "ops/input/parameter.h"
 
 namespace waggle::gateway::http {
 

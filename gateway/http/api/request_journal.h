@@ -14,7 +14,7 @@
 
 #include "gateway/http/api/stable_writer.h"
 #include "gateway/http/transport/message.h"
-#include "ops/client_executor.h"
+#include "ops/executor/client_executor.h"
 
 namespace waggle::gateway::http {
 

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {

@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "gateway/http/members/outbox_calls.h"
 #include "gateway/http/members/resume_json.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "ops/presence/dropped_calls.h"
 
 namespace waggle::gateway::http {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "ops/call_queue.h"
-#include "ops/reports.h"
+#include "ops/executor/call_queue.h"
+#include "ops/input/reports.h"
 #include "protocol/calls/claims.h"
 #include "protocol/values/detached.h"
 

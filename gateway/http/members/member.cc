@@ -7,7 +7,7 @@
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/call_sequence.h"
 #include "gateway/http/members/member_agent.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "protocol/sessions/instance.h"
 #include "runtime/io/system_clock.h"
 

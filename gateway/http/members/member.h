@@ -19,7 +19,7 @@
 #include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/event_log.h"
 #include "gateway/http/members/lost_writes.h"
-#include "ops/observed.h"
+#include "ops/executor/observed.h"
 #include "protocol/sessions/resumption.h"
 #include "runtime/io/polling/wake_signal.h"
 

@@ -8,8 +8,8 @@
 #include "agent/agent.h"
 #include "base/limits.h"
 #include "features/tasks/task_queue.h"
-#include "ops/agent_events.h"
-#include "ops/record_json.h"
+#include "ops/executor/agent_events.h"
+#include "ops/json/record_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {

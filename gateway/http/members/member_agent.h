@@ -12,7 +12,7 @@
 #include "gateway/http/members/member.h"
 #include "gateway/http/members/member_services.h"
 #include "gateway/http/members/proposal_notices.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 #include "protocol/calls/resume.h"
 
 namespace waggle::gateway::http {

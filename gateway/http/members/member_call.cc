@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "gateway/http/api/operation_call.h"
 #include "gateway/http/members/member_stream.h"
-#include "ops/call_queue.h"
+#include "ops/executor/call_queue.h"
 #include "protocol/calls/claims.h"
 #include "runtime/io/system_clock.h"
 

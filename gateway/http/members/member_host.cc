@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_services.h"
-#include "ops/instance_finder.h"
+#include "ops/executor/instance_finder.h"
 #include "protocol/sessions/instance.h"
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/random.h"

@@ -14,7 +14,7 @@
 #include "gateway/http/members/member_call.h"
 #include "gateway/http/members/member_stream.h"
 #include "gateway/http/members/resume_json.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 

@@ -9,7 +9,7 @@
 
 #include "gateway/http/api/read_budget.h"
 #include "gateway/http/transport/blocking_pool.h"
-#include "ops/call_runner.h"
+#include "ops/executor/call_runner.h"
 #include "runtime/agent/agent_runtime.h"
 #include "runtime/server/backend.h"
 

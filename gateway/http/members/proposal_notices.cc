@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/agent_events.h"
+#include "ops/executor/agent_events.h"
 #include "ops/queries/proposals.h"
 #include "protocol/sessions/instance.h"
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "ops/durations.h"
+#include "ops/input/durations.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
