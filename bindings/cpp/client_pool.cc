@@ -1,6 +1,6 @@
 #include "bindings/cpp/client_pool.h"
 
-#include "bindings/cpp/task_scope.h"
+#include "bindings/cpp/tasks/task_scope.h"
 #include "client/inherited_attempt.h"
 #include "ops/config/client_settings.h"
 

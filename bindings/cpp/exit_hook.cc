@@ -11,7 +11,7 @@
 #include <pthread.h>
 
 #include "base/mutex.h"
-#include "bindings/cpp/convert.h"
+#include "bindings/cpp/conversion/convert.h"
 #include "runtime/io/blocked_signals.h"
 
 namespace waggle {

@@ -6,8 +6,8 @@
 #include <waggle/agent.h>
 #include <waggle/state_synchronizer.h>
 
-#include "bindings/cpp/swarm_agent_parts.h"
-#include "bindings/cpp/synchronizer_parts.h"
+#include "bindings/cpp/agent/swarm_agent_parts.h"
+#include "bindings/cpp/synchronizer/synchronizer_parts.h"
 #include "ops/executor/call_queue.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
