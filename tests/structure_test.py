@@ -75,7 +75,7 @@ COORDINATOR_ORDER = """
     services/tree_service services/ephemeral_keys services/ephemeral_writers
     services/ephemeral_service services/retention services/key_expiry
     writes/ancestor_loader writes/key_writer writes/dry_run writes/waiting_writes
-    writes/resend_guard
+    writes/resend_guard writes/remote_outboxes
     writes/write_pipeline services/key_stream services/subscription_service
     services/lost_agents claims/claimants services/activity
     rounds/key_answers offers/answer_list offers/answer_intake offers/joined_offers

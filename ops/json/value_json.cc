@@ -171,7 +171,7 @@ std::string register_preview(const Register& value) {
 }
 
 // The elements of a value that is a collection of them.
-std::optional<std::vector<std::string>> elements_of(const Value& value) {
+std::optional<std::vector<std::string>> listed_elements(const Value& value) {
   if (const auto* set = std::get_if<OrSet>(&value)) return names_of(set->elements);
   if (const auto* set = std::get_if<GrowSet>(&value)) return names_of(set->elements);
   if (const auto* set = std::get_if<RemoveWinsSet>(&value)) return present(*set);
@@ -217,7 +217,7 @@ void add_value(Json& out, const Value& value) {
 
 std::string preview(const Value& value, std::size_t bytes_max) {
   std::string text;
-  if (const auto elements = elements_of(value)) {
+  if (const auto elements = listed_elements(value)) {
     const bool list = std::holds_alternative<List>(value);
     text = (list ? "[" : "{") + joined(*elements, bytes_max) + (list ? "]" : "}");
   } else if (const auto* multi = std::get_if<MultiRegister>(&value)) {
@@ -247,7 +247,7 @@ std::string plain_text(const Value& value, bool for_terminal) {
     return (for_terminal ? printable(text) : text) + '\n';
   };
   std::string lines;
-  if (const auto elements = elements_of(value)) {
+  if (const auto elements = listed_elements(value)) {
     for (const std::string& element : *elements) lines += line(element_text(element));
   } else if (const auto* multi = std::get_if<MultiRegister>(&value)) {
     for (const Sibling& sibling : multi->siblings) lines += line(sibling.value.bytes);

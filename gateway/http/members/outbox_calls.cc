@@ -67,7 +67,7 @@ Result<RemoteCall> read_remote_call(const Json& given) {
                   R"("outbox" needs an "id" of 16 hexadecimal digits, and a "number" )"
                   R"(above "confirmed" and "after")");
   write.stored = is_set(fields, "stored");
-  if (age >= 0) call.made_at = monotonic_now() - Millis{age};
+  if (age >= 0) call.made_at = monotonic_now() + Millis{-age};
   const Json* const bases = fields.find("bases");
   write.is_author = bases != nullptr;
   if (bases == nullptr) return call;
