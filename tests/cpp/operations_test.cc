@@ -24,7 +24,8 @@ std::unique_ptr<StateSynchronizer> connect_to(const StateSynchronizer& hive) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(call_runs_writes_reads_and_queries_as_the_agent) {
-  const auto hive = serve();
+  const TempDirectory directory;
+  const auto hive = serve({.data = directory.file("store")});
   const auto ada = join(member(*hive, "ada"));
   const auto call = [&](std::string_view name, std::string_view arguments = "{}") {
     return take(ada->call(name, arguments, kPatience));
@@ -78,7 +79,8 @@ BOOST_AUTO_TEST_CASE(call_explains_what_it_refuses) {
 }
 
 BOOST_AUTO_TEST_CASE(a_connected_synchronizer_has_the_calls_of_an_embedded_one) {
-  const auto embedded = serve();
+  const TempDirectory directory;
+  const auto embedded = serve({.data = directory.file("store")});
   const auto connected = connect_to(*embedded);
   for (const auto& [hive, swarm] : {std::pair(embedded.get(), "a"), {connected.get(), "b"}}) {
     const auto ada = join({.coordinator = hive->endpoint(), .swarm = swarm, .agent = "ada"},

@@ -2,8 +2,10 @@
 add_executable(waggle_guarantee_agent drivers/cpp_agent.cc)
 target_link_libraries(waggle_guarantee_agent PRIVATE waggle)
 waggle_use_precompiled(waggle_pch waggle_guarantee_agent)
+add_executable(waggle_parity_agent parity/cpp_side.cc)
+target_link_libraries(waggle_parity_agent PRIVATE waggle)
 add_custom_target(waggle_guarantees)
-add_dependencies(waggle_guarantees waggle_cli waggle_guarantee_agent)
+add_dependencies(waggle_guarantees waggle_cli waggle_guarantee_agent waggle_parity_agent)
 
 set(tests "${PROJECT_SOURCE_DIR}/tests")
 set(path "${python_path}:${tests}/integration:${tests}/cluster")
@@ -13,6 +15,7 @@ endif()
 set(environment "PYTHONPATH=${path}" "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>"
   "PYTHONPYCACHEPREFIX=${PROJECT_BINARY_DIR}/tests/pycache"
   "WAGGLE_GUARANTEE_AGENT=$<TARGET_FILE:waggle_guarantee_agent>"
+  "WAGGLE_PARITY_AGENT=$<TARGET_FILE:waggle_parity_agent>"
   "WAGGLE_TYPESCRIPT=${PROJECT_BINARY_DIR}/bindings/typescript")
 
 # Writes a script that starts SOURCE with this build's programs, for CTest and `./dev soak NAME`.

@@ -1,8 +1,9 @@
-"""The same call does the same in Python and TypeScript, whatever the agent's permissions."""
+"""The same call does the same in Python, TypeScript and C++, whatever the agent's permissions."""
 
 import functools
 import importlib.util
 import sys
+from dataclasses import replace
 
 import program
 
@@ -11,7 +12,7 @@ if importlib.util.find_spec("waggle") is None:
     sys.exit()
 
 from parity.compare import check_same, fails_with
-from parity.sides import ACCESS, Testbed, run_in_python, run_in_typescript
+from parity.sides import ACCESS, Testbed, run_in_cpp, run_in_python, run_in_typescript
 from parity.table import TOPICS, boss
 
 NOT_COMPARED = {
@@ -37,6 +38,17 @@ class ParityTest(program.Case):
         for name in ACCESS:
             if rows := list(topic.rows(name)):
                 self.compare_as(testbed, name, topic, [*rows, boss("list")])
+            if rows and name in ("admin", "observer", "prefix"):
+                self.compare_cpp(testbed, name, topic, [*rows, boss("list")])
+
+    def compare_cpp(self, testbed, name, topic, rows):
+        """C++ has a replica too, but neither the helpers nor the handlers of the other rows."""
+        rows = [replace(row, only_typescript_fails="") for row in rows
+                if row.op not in ("", "stop_waiting")]  # it has stop tokens instead
+        expected = run_in_python(testbed, name, replace(topic, python_options={}), rows)
+        for row, python, cpp in zip(rows, expected, run_in_cpp(testbed, name, rows)):
+            with self.subTest(agent=name, language="C++", call=row.typescript[:200]):
+                check_same(self, topic, row, python, cpp)
 
     def compare_as(self, testbed, name, topic, rows):
         expected = run_in_python(testbed, name, topic, rows)

@@ -8,7 +8,7 @@ import waggle
 # These differ between any two runs: times, and ids that are random or derived from the time.
 VARYING = re.compile(r"\w+_at|(decided|elapsed|ended|latency|parked|since|started|updated)_ms|at|"
                      r"not_before|since|stamp|time|\w*tick|hash|previous|reported_under|round|"
-                     r"swarm|token")
+                     r"swarm|token|fence")
 # The reason and the output of a handler's failure quote the exception of its language.
 QUOTING = ("why", "output")
 RANDOM_ID = re.compile(r"\b[0-9a-f]{16}\b|(?<=@)\d+\.\d+\.\d+")  # also in the position of a node
@@ -53,7 +53,7 @@ def fails_with(outcome, name):
 
 
 def check_same(case, topic, row, python, typescript):
-    both = f"\n  Python: {python}\n  TypeScript: {typescript}"
+    both = f"\n  Python: {python}\n  the other: {typescript}"
     if row.only_typescript_fails:
         case.assertTrue("result" in python and fails_with(typescript, row.only_typescript_fails),
                         both)

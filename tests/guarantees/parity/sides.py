@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import json
+import os
 import pathlib
 import time
 from fnmatch import fnmatchcase
@@ -10,6 +11,8 @@ from fnmatch import fnmatchcase
 import waggle
 from drivers.typescript import PACKAGE
 from program import PATIENCE
+from waggle.operations import Operations
+from waggle.values import checked, make_call, to_json
 
 SCRIPT = pathlib.Path(__file__).with_name("typescript_side.mjs")
 EVERYTHING = "read write claim sync propose vote"
@@ -74,6 +77,20 @@ class Testbed:
         return self._node.next_event(time.monotonic() + PATIENCE)
 
 
+class CppAgent(Operations):
+    """Has Python's generated methods, and passes their calls to the C++ library."""
+
+    def __init__(self, case, name, swarm):
+        self.process = case.start(case.endpoint, swarm, name, f"{name}.key", "hive.key.pub",
+                                  program=os.environ["WAGGLE_PARITY_AGENT"])
+        self.process.next_event(time.monotonic() + PATIENCE)
+
+    def _call(self, op, arguments, *durations):
+        call = make_call(op, arguments, durations)
+        self.process.send(f"{call.pop('op')} {to_json(call)}")
+        return checked(self.process.next_event(time.monotonic() + PATIENCE))
+
+
 def plain(value):
     """A result as typescript_side.mjs prints it."""
     match value:
@@ -112,6 +129,15 @@ def run_in_python(testbed, name, topic, rows):
         outcomes = [outcome_in_python(row, boss if row.by_boss else agent) for row in rows]
         with contextlib.suppress(waggle.WorkLost):  # the rows may leave an offer standing
             agent.close()
+        return outcomes
+
+
+def run_in_cpp(testbed, name, rows):
+    swarm = testbed.new_swarm()
+    with testbed.python_agent("boss", swarm) as boss:
+        agent = CppAgent(testbed.case, name, swarm)
+        outcomes = [outcome_in_python(row, boss if row.by_boss else agent) for row in rows]
+        agent.process.end()
         return outcomes
 
 
