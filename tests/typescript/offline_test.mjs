@@ -159,6 +159,21 @@ await scenario("a queued write is decided by its base and its time", async (swar
   assert.deepEqual([await bob.getAll(), copy.getAll()], [expected, expected]);
 });
 
+await scenario("a correction of an own field needs no read of its key", async (swarm) => {
+  swarm.disconnect();
+  const ada = await open(swarm);
+  const fields = Array.from({ length: 20 }, (_, number) => `field${number}`);
+  for (const answer of ["wrong", "right"])
+    for (const name of fields) void ada.patch("form", { [name]: answer });
+  await sleep(200);
+  await direct(swarm).patch("form", { remark: "damp" });
+  await mend(swarm, ada);
+  assert.deepEqual(await ada.get("form"), {
+    remark: "damp",
+    ...Object.fromEntries(fields.map((name) => [name, "right"])),
+  });
+});
+
 await scenario("a write keeps its time through a cut that it has not noticed", async (swarm) => {
   const ada = await open(swarm);
   const held = swarm.delay("put");

@@ -640,12 +640,7 @@ export class Agent extends Client {
 
   private onEvent(event: AgentEvent, session: Session): void {
     if (event.event === "claim_lost") this.claimLostAt = performance.now();
-    if (event.event === "offer_settled") {
-      this.hasSettledOffer = true;
-      const { key, version, outcome } = event;
-      const at = { epoch: this.membership.writes.epoch!, revision: version };
-      if (outcome === "taken") this.offline?.bases.noteRecord({ key, version }, at);
-    }
+    if (event.event === "offer_settled") this.hasSettledOffer = true;
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
     const { event: name, text } = event as JsonObject;

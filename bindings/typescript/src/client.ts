@@ -23,8 +23,11 @@ const CLOSE_GRACE = 5_000;
 // Without a storage, a write is stored when it is settled.
 const AS_SETTLED = {
   get(this: Promise<unknown>) {
-    return this.then(ignore);
+    const value = this.then(ignore);
+    Object.defineProperty(this, "stored", { value });
+    return value;
   },
+  configurable: true,
 };
 
 // For `await using`, also where the compiler's library lacks the symbol.

@@ -187,6 +187,8 @@ export class Offline {
   /** `bases` are found from what the application has seen, unless they are given. */
   add(op: OperationName, args: JsonObject, bases?: JsonObject[]): QueuedWrite {
     const { membership, openWrites, isOnline } = this.owner;
+    if (Object.hasOwn(args, "key") && (typeof args.key !== "string" || !args.key))
+      throw new Rejected(`${op} needs a key`);
     const entries = entriesOf(op, args);
     bases ??= entries.map((entry) => this.bases.of(entry));
     const write = this.outboxes.own.add({ op, args, bases, madeAt: Date.now() });

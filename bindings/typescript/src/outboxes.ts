@@ -53,14 +53,14 @@ export class Outboxes {
     return [...this.held.keys()].filter((one) => one !== this.own).concat(this.own);
   }
 
-  /** A reloaded page continues its outbox. A new one takes all that are free, and continues one. */
+  /** A reloaded page continues its outbox, and a new one any that is free. Both take the closed tabs'. */
   async open(): Promise<void> {
     const [earlier, ...adopted] = tabStorage()?.getItem(this.tabKey)?.split(" ") ?? [];
     tabStorage()?.removeItem(this.tabKey); // a duplicate of this tab must not wait for it
     await this.readStates();
     let own = earlier ? await this.take(earlier, OWN_LOCK_WAIT) : undefined;
     const states = this.states
-      .filter(({ id }) => !own || adopted.includes(id))
+      .filter(({ id, usedAt }) => !own || adopted.includes(id) || usedAt + RELOAD_TIME < Date.now())
       .sort((a, b) => Math.sign(b.pending) - Math.sign(a.pending) || b.usedAt - a.usedAt);
     for (const { id, pending, resends } of states) {
       const taken = pending > 0 || (!own && !resends) ? await this.take(id) : undefined;
@@ -95,6 +95,7 @@ export class Outboxes {
         .reverse()
         .join(" "),
     );
+    this.own.save();
     void this.storage.commit();
   }
 

@@ -119,6 +119,7 @@ function sorted(elements: Value[]): Value[] {
 function splice(value: Value | undefined, args: JsonObject, at?: Json, count: Json = 0): Value {
   value ??= args.elements || args.type === "list" ? [] : "";
   fit(Array.isArray(value) || (typeof value === "string" && !args.elements));
+  fit((args.elements ?? args.text ?? at) !== undefined);
   if (at === undefined && typeof value === "string") return value + args.text;
   const units = [...value];
   const start = Number(at ?? units.length);

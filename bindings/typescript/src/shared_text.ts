@@ -100,6 +100,7 @@ export class SharedText {
 
   /** Changes only what differs. `caret` tells which of several equal letters is new. */
   set(value: string, caret = value.length): void {
+    if (typeof value !== "string") throw new Rejected("expected a string");
     const whole = editBetween(this.value, value, caret);
     this.check(whole);
     const { index, count, text } = whole;

@@ -30,17 +30,6 @@ export function durationText(duration: Duration): string {
   return `${millis(duration)}ms`;
 }
 
-function toBase64(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 8192)
-    text += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  return btoa(text);
-}
-
-function fromBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
-}
-
 /**
  * A number holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3. An amount that would round to zero
  * stays as it is, so that the counter refuses it.
@@ -72,7 +61,7 @@ function convert(args: object, durations: readonly string[]): object {
     // A failure must be reported even if its text was cut within a character.
     if ((name === "why" || name === "output") && typeof value === "string")
       return [name, wellFormed(maskSecrets(value))];
-    if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
+    if (name === "value" && value instanceof Uint8Array) return ["base64", value.toBase64()];
     if (typeof value === "number" && (name === "amount" || (name === "value" && isCounter)))
       return [name, withoutRoundingError(value)];
     if ((name === "not_before" || name === "retry_after") && typeof value === "number")
@@ -84,7 +73,7 @@ function convert(args: object, durations: readonly string[]): object {
     if (name === "elements" && Array.isArray(value))
       return [
         name,
-        value.map((one) => (one instanceof Uint8Array ? { base64: toBase64(one) } : one)),
+        value.map((one) => (one instanceof Uint8Array ? { base64: one.toBase64() } : one)),
       ];
     return [name, value];
   });
@@ -105,7 +94,7 @@ export function keyedValues(values: object): { key: string; value: Input }[] {
 
 function elementOf(element: string | JsonObject): Value {
   if (typeof element === "string" || typeof element.base64 !== "string") return element;
-  return Object.keys(element).length === 1 ? fromBase64(element.base64) : element;
+  return Object.keys(element).length === 1 ? Uint8Array.fromBase64(element.base64) : element;
 }
 
 /**
@@ -126,7 +115,7 @@ export function valueOf(record: object): Value | undefined {
   } = record as JsonObject;
   if (typeof type !== "string") return undefined;
   if ("replayed" in record) return value; // see PendingView
-  if (typeof base64 === "string") return fromBase64(base64);
+  if (typeof base64 === "string") return Uint8Array.fromBase64(base64);
   if (type === "sealed")
     throw new Denied(`the value is sealed (${why}), and the HTTP server has no group keys`);
   if (stub !== undefined)

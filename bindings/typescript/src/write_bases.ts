@@ -6,7 +6,7 @@ import { Rejected } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
-import { cloneJson, type JsonObject, sameJson, sizeOf } from "./json.js";
+import { cloneJson, type Json, type JsonObject, sameJson, sizeOf } from "./json.js";
 import type { OpenCopy } from "./local_copy.js";
 import type { Membership } from "./membership.js";
 import type { Outboxes } from "./outboxes.js";
@@ -31,6 +31,13 @@ function removesNothing(entry: JsonObject, record: JsonObject | undefined): bool
   if (record.type === "json" || (record.value ?? record.fields) === undefined) return false;
   const held = { type: String(record.type), value: valueOf(record)! };
   return sameJson(replay(held, op, entry)?.value, held.value);
+}
+
+/** Undefined unless the document is an object. */
+function membersOf(document: Json, names: string[] | undefined): [string, Json][] | undefined {
+  if (Object(document) !== document || Array.isArray(document)) return undefined;
+  const object = document as JsonObject;
+  return names?.filter((name) => Object.hasOwn(object, name)).map((name) => [name, object[name]!]);
 }
 
 export class WriteBases {
@@ -138,6 +145,14 @@ export class WriteBases {
       const needsRead = entry.if_unchanged || (hasPosition(entry) && !this.owner.isOnline());
       if (needsRead && !namesVersion)
         throw new Rejected(`this ${op} needs a local copy or an earlier read of '${key}'`);
+      // It has seen the members that its own writes have set.
+      const [written, names] = [
+        this.view.of(key, undefined, at?.revision ?? 0),
+        membersReplaced(entry),
+      ];
+      const members = written?.type === "json" ? membersOf(written.value!, names) : undefined;
+      if (members?.length && members.length === names!.length)
+        base.document = cloneJson(Object.fromEntries(members));
       return { ...base, unread: true };
     }
     const { record } = seen;
@@ -165,13 +180,8 @@ export class WriteBases {
       if (shown?.type !== "json") shown = op === "patch" ? { type: "json", value: {} } : current;
     }
     if (shown?.type !== "json") return base;
-    const [document, names] = [shown.value!, membersReplaced(entry)];
-    const isObject = Object(document) === document && !Array.isArray(document);
-    const members =
-      isObject &&
-      names?.flatMap((name) =>
-        Object.hasOwn(document as object, name) ? [[name, Object(document)[name]]] : [],
-      );
+    const document = shown.value!;
+    const members = membersOf(document, membersReplaced(entry));
     return { ...base, document: cloneJson(members ? Object.fromEntries(members) : document) };
   }
 }
