@@ -2,7 +2,7 @@
 
 from ._extension import _native
 from ._fence import unfenced
-from ._nowait import ReplyFuture
+from ._returns import ReplyFuture
 from .agent import Agent
 from .async_agent import AsyncAgent
 from .batch import Batch

@@ -16,8 +16,9 @@ from . import _native
 from ._callers import new_caller
 from ._feeds import AreaFeed, StateRequestFeed
 from ._fence import Fence, follow_work
-from ._nowait import NoWait, ReplyFuture
+from ._nowait import NoWait
 from ._pool import Pool, StopEvent
+from ._returns import ReplyFuture
 from ._session import FencedSession, Results, Session, in_handler, log
 from ._task_calls import TaskCalls
 from ._transfers import Check, FileOperations

@@ -2,12 +2,10 @@
 
 import contextvars
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from ._returns import ReplyFuture
 from .errors import WaggleError
-
-if TYPE_CHECKING:
-    from ._nowait import ReplyFuture
 
 _NO_ROOM = ("state_full", "disk_full", "too_many")
 current: "contextvars.ContextVar[FollowUps | None]" = contextvars.ContextVar("task", default=None)
@@ -31,7 +29,7 @@ class FollowUps:
         self._collecting = False
         current.set(self._outer)
 
-    def add(self, future: "ReplyFuture[Any]", is_child: bool) -> None:
+    def add(self, future: ReplyFuture[Any], is_child: bool) -> None:
         """Any refusal of a child counts. For another task, only that of a full swarm does."""
         if self._collecting:
             self._futures.append((future, is_child))

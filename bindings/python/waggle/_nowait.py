@@ -1,65 +1,15 @@
 """Calls that return a future instead of waiting."""
 
-import asyncio
-import contextlib
-from collections.abc import Callable, Generator
-from concurrent.futures import Future
+from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _follow_ups, _native
-from ._lifetime import report_later
+from ._returns import ReplyFuture
 from ._session import Results, Session, log
 from ._transfers import FileOperations
-from .errors import WaggleError, error_from
+from .errors import error_from
 from .values import Reply, make_call
-
-T = TypeVar("T")
-
-
-class ReplyFuture(Future[T]):
-    """The result of a `nowait` call. It can also be awaited.
-
-    Reports a failure that nobody has retrieved when it is collected or the program exits.
-    """
-
-    _unretrieved: WaggleError | None = None
-    _cancel_report: Callable[[], object] | None = None
-
-    def __init__(self, before_await: Callable[[], object] | None) -> None:
-        super().__init__()
-        self._before_await = before_await
-
-    def __await__(self) -> Generator[Any, None, T]:
-        # asyncio.wrap_future() would retrieve the failure even after a cancellation.
-        if not self.done():
-            if self._before_await:
-                self._before_await()
-            loop, finished = asyncio.get_running_loop(), asyncio.Event()
-
-            def wake(_: object) -> None:
-                with contextlib.suppress(RuntimeError):  # the loop is closed
-                    loop.call_soon_threadsafe(finished.set)
-
-            self.add_done_callback(wake)
-            yield from finished.wait().__await__()
-        return self.result()
-
-    def fail(self, error: WaggleError, report: Callable[[], None]) -> None:
-        self._cancel_report = report_later(self, report)
-        self._unretrieved = error
-        self.set_exception(error)
-
-    def result(self, timeout: float | None = None) -> T:
-        self.exception(timeout)
-        return super().result()
-
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        error = super().exception(timeout)
-        if self._cancel_report:
-            self._cancel_report()
-            self._unretrieved = None
-        return error
 
 
 class NoWait(FileOperations[ReplyFuture[Reply]]):

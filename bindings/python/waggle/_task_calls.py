@@ -6,22 +6,21 @@ import json
 import uuid
 from collections.abc import Callable, Iterator
 from concurrent import futures
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ._nowait import NoWait, ReplyFuture
+from ._nowait import NoWait
+from ._returns import ReplyFuture
+from .claims import Task, _Calls
 from .errors import Conflict, Denied, MayHaveHappened, PermanentFailure, Rejected, Throttled
 from .values import Reply, to_json
-
-if TYPE_CHECKING:
-    from .claims import Task
 
 _POLL_SECONDS = 0.1
 
 
-class TaskCalls:
+class TaskCalls(_Calls):
     """For a blocking agent."""
 
-    def __init__(self, task: "Task") -> None:
+    def __init__(self, task: Task) -> None:
         self._task = task
 
     def call(self, op: str, field: str | None, **arguments: Any) -> Any:

@@ -4,12 +4,11 @@ import math
 import time
 from collections.abc import Callable
 from decimal import Decimal
-from typing import Any, Literal, Never, TypeAlias
+from typing import Any, Literal, Never, Protocol, TypeAlias
 
 from ._fence import Fence
 from ._follow_ups import FollowUps
 from ._session import Session
-from ._task_calls import TaskCalls
 from .errors import TaskStopped, WaggleError
 from .values import Call, Duration, Reply, value_of
 
@@ -59,6 +58,13 @@ class Claim:
         """The call that ends the block of hold()."""
         self._stop_listening()
         return {"op": "claim_release", "pattern": self.pattern, "token": self.token}
+
+
+class _Calls(Protocol):
+    """Runs a task's calls on itself. Each kind of agent has its own implementation."""
+
+    def call(self, op: str, field: str | None, **arguments: Any) -> Any: ...
+    def step(self, name: str, function: Callable[[], Any], once: bool) -> Any: ...
 
 
 class Task(Claim):
@@ -118,8 +124,8 @@ class Task(Claim):
         """
         return self._calls().step(name, function, once)
 
-    def _calls(self) -> TaskCalls:
-        calls: TaskCalls = self._worker._task_calls(self)
+    def _calls(self) -> _Calls:
+        calls: _Calls = self._worker._task_calls(self)
         return calls
 
     def check(self) -> None:
