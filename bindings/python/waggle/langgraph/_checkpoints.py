@@ -141,7 +141,7 @@ def in_order(connection: Connection, keys: Iterable[str], thread_named: Callable
 def put_checkpoint(thread: Thread, head: Record, versions: Mapping[str, Version],
                    changed: Iterable[str], serialize: Callable[[str], Typed | None],
                    checkpoint: Typed, metadata: Typed, *, is_new: bool = False,
-                   check: Callable[[Thread], None] | None = None) -> None:
+                   check: Callable[[], None] | None = None) -> None:
     """`head` has the ids. A channel that has not `changed` shares its value with the parent.
 
     A checkpoint that `is_new` must have the ancestors that it needs. A copy may be of a pruned one.
@@ -151,7 +151,7 @@ def put_checkpoint(thread: Thread, head: Record, versions: Mapping[str, Version]
 
     def prepare(known: Known) -> Draft:
         if check:
-            check(thread)
+            check()
         chunks: Chunks = {}
         parent = _parent(thread, head, known) if unchanged or head["deltas"] else {}
         inherited = parent.get("channels", {})

@@ -3,13 +3,11 @@
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal
+from typing import Any, Literal
 
 from ..errors import NotFound
 from ._chunks import Typed
-
-if TYPE_CHECKING:
-    from ._thread import Thread
+from ._connection import Connection
 
 Values = dict[tuple[str, object], Typed | None]  # by channel and version
 Loss = Literal["expired", "deleted", "unknown"]  # how a thread ended
@@ -21,7 +19,7 @@ class Entry:
 
     namespace: str
     id: str
-    write_again: Callable[["Thread"], None]
+    write_again: Callable[[Any], None]  # takes the thread that is passed to restore()
     may_pause: bool = False  # the run may end after it without another checkpoint
     values: Values = field(default_factory=dict)  # a node may change the objects themselves
 
@@ -38,10 +36,10 @@ class Journal:
         self.writer = uuid.uuid4().hex  # each commit names it in the thread's key
         self._start: int | None = None  # that key's version; None outside a run or an update
 
-    def begin(self, thread: "Thread", is_fork: bool) -> None:
+    def begin(self, connection: Connection, thread_key: str, is_fork: bool) -> None:
         """Call it before the first read. Forks are meant to diverge, so they are one writer."""
         if self._start is None:
-            [self._start] = thread.connection.versions(thread.key)
+            [self._start] = connection.versions(thread_key)
             if is_fork:
                 self.writer = "fork"
 
@@ -66,22 +64,22 @@ class Journal:
         self._loss, self._lost = cause() if self._entries else None, self._entries.copy()
         self._was_lost = self.has_loaded
 
-    def check_never_lost(self, thread: "Thread") -> None:
-        if self.has_loaded and (not thread.exists() or self._was_lost):
-            raise _lost_error(thread)
+    def check_never_lost(self, name: str, exists: Callable[[], bool]) -> None:
+        if self.has_loaded and (not exists() or self._was_lost):
+            raise _lost_error(name)
 
-    def check_resumable(self, thread: "Thread", id: str) -> None:
+    def check_resumable(self, name: str, id: str) -> None:
         if self._loss != "expired" and any(one.id == id for one in self._lost):
-            raise _lost_error(thread)
+            raise _lost_error(name)
 
-    def check_root_resumable(self, thread: "Thread") -> None:
-        if self._loss == "deleted" and not thread.ttl:  # the run may still finish and be saved
+    def check_root_resumable(self, name: str, ttl: float | None) -> None:
+        if self._loss == "deleted" and not ttl:  # the run may still finish and be saved
             return
         for entry in self._entries.copy():
             if not entry.namespace:
-                self.check_resumable(thread, entry.id)
+                self.check_resumable(name, entry.id)
 
-    def restore(self, thread: "Thread") -> None:
+    def restore(self, thread: object) -> None:
         """Newest first, so that a checkpoint appears with its writes and its subgraphs."""
         if self._loss != "expired":
             return
@@ -91,6 +89,6 @@ class Journal:
                 entry.write_again(thread)
 
 
-def _lost_error(thread: "Thread") -> NotFound:
-    return NotFound(f"thread '{thread.name}' has expired or was deleted during this run; start a "
+def _lost_error(name: str) -> NotFound:
+    return NotFound(f"thread '{name}' has expired or was deleted during this run; start a "
                     "new run, and use hold() to keep the thread during a run")

@@ -108,15 +108,16 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         self._holds.bind_run(thread.key, config)
         run = self._run(config)
         if run.namespace == "" or run.is_update:
-            run.journal.begin(thread, is_fork=bool(get_checkpoint_id(config)))
-            if get_checkpoint_id(config):
+            is_fork = bool(get_checkpoint_id(config))
+            run.journal.begin(thread.connection, thread.key, is_fork)
+            if is_fork:
                 keys = _checkpoints.newest_keys(thread, _namespace(config), None, page=1)
                 run.newest = next(iter(keys), "")
         result = self._read(config, read)
         # A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
         if not result and run.namespace and (config["configurable"].get("__pregel_resuming")
                                              or ":" not in run.namespace):
-            run.journal.check_never_lost(thread)
+            run.journal.check_never_lost(thread.name, thread.exists)
         return result
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]
@@ -172,7 +173,8 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 serialize=serialize, checkpoint=self.serde.dumps_typed(rest),
                 metadata=self.serde.dumps_typed(merged),
                 is_new=run.namespace is not None or merged.get("source") == "update")
-            write(thread, check=run.journal.check_root_resumable if head["namespace"] else None)
+            check = partial(run.journal.check_root_resumable, thread.name, thread.ttl)
+            write(thread, check=check if head["namespace"] else None)
             run.saved = checkpoint["id"]
             run.early.discard(run.saved)
             # At a subgraph's breakpoint, its parents write nothing.
@@ -199,7 +201,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 run.journal.add(Entry(_namespace(config), str(id), partial(write, replace=False),
                                       INTERRUPT in channels))
                 if INTERRUPT in channels:
-                    run.journal.check_resumable(thread, str(id))
+                    run.journal.check_resumable(thread.name, str(id))
                 if ERROR not in channels:  # cancelling a run does not bring its thread back
                     run.journal.restore(thread)
 

@@ -7,11 +7,9 @@ import { NotFound } from "waggle-swarm";
 import { type Loaded, putCheckpoint, putWrites } from "./checkpoints.js";
 import type { Typed } from "./chunks.js";
 import type { CheckpointRecord, Version } from "./records.js";
-import type { Thread } from "./thread.js";
+import type { Loss, Thread } from "./thread.js";
 
 type Value = Typed | Promise<Typed>;
-/** How a thread ended. */
-export type Loss = "expired" | "deleted" | "unknown";
 
 /** A checkpoint, or pending writes of it. */
 interface Entry {

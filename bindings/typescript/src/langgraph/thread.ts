@@ -7,8 +7,6 @@ import { Conflict, Denied, type Duration, type JsonObject, type KeyRecord } from
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
 import { type Fetch, join, split, toBase64 } from "./chunks.js";
 import { type Connection, ignoreNotFound, versionOf } from "./connection.js";
-import type { Run } from "./holds.js";
-import type { Loss } from "./journal.js";
 import { digest, ordered } from "./keys.js";
 import {
   type CheckpointRecord,
@@ -25,6 +23,21 @@ const CACHED_THREADS_MAX = 1024;
 const CACHED_CHUNKS_MAX = 200_000;
 const THREADS_PER_SWEEP = 8; // so about one folder in eight is an expired thread's, at most
 const OWN_KEY = /^(generation$|chunk\/[0-9a-f]{32}$|(checkpoint|writes)\/[0-9a-f]{32}\/)/;
+
+/** How a thread ended. */
+export type Loss = "expired" | "deleted" | "unknown";
+
+/** What a thread needs from the run that writes it. */
+interface WritingRun {
+  failure: unknown;
+  readonly block?: { grant: { token: number } };
+  readonly journal: {
+    readonly writer: string;
+    isOvertaken(version: number, writer: string | undefined): boolean;
+    markLost(cause: () => Promise<Loss>): Promise<void>;
+  };
+  check(): void;
+}
 
 /** What exists for as long as the thread's key and its generation key have these versions. */
 export interface Known {
@@ -86,7 +99,7 @@ export class Thread {
     readonly connection: Connection,
     private readonly cache: KnownThreads,
     readonly name: string,
-    private readonly runOf: (key: string) => Run,
+    private readonly runOf: (key: string) => WritingRun,
     readonly ttl?: Duration,
   ) {
     this.key = `${connection.prefix}thread/${name}`;
@@ -163,7 +176,7 @@ export class Thread {
   }
 
   /** write() does not retry a run that has failed. */
-  refuseOvertaken(run: Run): never {
+  refuseOvertaken(run: WritingRun): never {
     run.failure = new Conflict(
       `thread '${this.name}' was written by another run or an update meanwhile; try again, and ` +
         "use hold() to make runs take turns",
