@@ -88,6 +88,12 @@ def compared(case, python, typescript):
     # Only a replica can move the positions of an edit that counted on a refused write.
     if python["refused"] and "conflict base_lost" in typescript["refused"]:
         names &= {"view", "reads"}
+    # After its own patch, a replica bases a put on the version that it patched, although the
+    # application has not read that. TypeScript bases it on the read, and keeps more changes.
+    is_put = [call["op"] == "put" and "field" not in call for call in case.writes]
+    if case.policy == "merge" and case.online and case.missed and any(
+            call["op"] == "patch" and any(is_put[at:]) for at, call in enumerate(case.writes)):
+        names -= {"state"}
     return sorted(names)
 
 

@@ -93,7 +93,6 @@ export class Membership {
   private lastEvent = 0; // that the server is known to have
   private lastStateRequest = 0;
   private busySince = Infinity; // the start of the batch in progress
-  private isOvertaking = false;
   private unconfirmedBytes = 0;
   private wake: () => void = ignore;
 
@@ -151,18 +150,15 @@ export class Membership {
   sendReady(): void {
     if (!this.lines.hasUnsent) return;
     this.wake();
-    if (this.busySince < Infinity && !this.trouble && !this.isOvertaking && this.lines.hasKeystroke)
-      void this.overtake();
+    if (this.busySince < Infinity && !this.trouble && this.lines.hasKeystroke) void this.overtake();
   }
 
   /** Sends a keystroke without waiting for the batch in progress, which it therefore repeats. */
   private async overtake(): Promise<void> {
     const session = this.latest!;
-    this.isOvertaking = true;
     const { body } = this.lines.sendAll({ bytes: Infinity });
     const request = { ...batchOf(session, body), patience: this.patience };
     await this.server.exchange(request, session.ended).catch(ignore);
-    this.isOvertaking = false;
   }
 
   get unanswered(): Numbered[] {

@@ -162,7 +162,8 @@ def do_restart(swarm, member, call):
         durable=member.durable, has_copy=member.has_copy, run=member.run + 1, report=member.report,
         reported=member.reported if member.durable else {})
     overwrites = [entry for write in member.outbox for entry in write.entries
-                  if entry.call["op"] in OVERWRITES and member.holds(entry.call["key"])]
+                  if entry.call["op"] in OVERWRITES
+                  and (member.has_copy or member.holds(entry.call["key"]))]
     bases = [entry.seen for entry in overwrites]
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
