@@ -201,7 +201,8 @@ await scenario("others' edits appear while own ones are pending", async (swarm) 
     await deliver();
   }
   const deliver = await held;
-  assert.equal(text.value, "AHELLO\nBxxxx");
+  await until(() => text.value === "AHELLO\nBxxxx");
+  assert(text.pending);
   await deliver();
   await text.saved();
   assert.equal(await swarm.client().get("notes"), text.value);
