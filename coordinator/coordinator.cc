@@ -29,7 +29,8 @@ Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered,
       access_(std::make_unique<coord::AccessControl>(*step_)),
       limiter_(std::make_unique<coord::RateLimiter>(*step_)),
       swarms_(std::make_unique<coord::SwarmMap>(*step_, *access_)),
-      rounds_(std::make_unique<coord::RoundService>(*step_, *access_, *swarms_)),
+      schedules_(std::make_unique<coord::ScheduleRunner>(*step_, *swarms_)),
+      rounds_(std::make_unique<coord::RoundService>(*step_, *access_, *swarms_, *schedules_)),
       status_(std::make_unique<coord::StatusReporter>(*step_, *access_, *swarms_, *rounds_)),
       reads_(std::make_unique<coord::Reads>(*step_, *access_, *limiter_, *swarms_, *rounds_,
                                             *status_)),
@@ -49,6 +50,7 @@ void Coordinator::step(const Event& event, const Now& now, Actions& actions) {
     next_sweep_ = now.monotonic + kSweepInterval;
     for (const auto& [id, swarm] : swarms_->touch_all()) swarm->restore();
     rounds_->restore();
+    schedules_->read_changed_schedules();
   }
   // The events of one turn share their time, so only the first one follows a stall.
   if (now.monotonic > last_step_ && woke_late_by(kStallThreshold))
@@ -107,11 +109,11 @@ void Coordinator::tick() {
 
 void Coordinator::finish(const Now& now, Actions& actions) {
   step_->begin(now, actions);
-  if (started_) rounds_->add_scheduled_tasks();
+  if (started_) schedules_->add_scheduled_tasks();
   const auto before_rounds = static_cast<std::ptrdiff_t>(actions.send.size());
   rounds_->conclude_finished();
   const auto after_rounds = static_cast<std::ptrdiff_t>(actions.send.size());
-  rounds_->store_added_schedules();
+  schedules_->store_added_schedules();
   membership_->release_ended_sessions();
   swarms_->finish_group();
   // Send the one broadcast with the new state before a round's many individual results.
@@ -140,7 +142,8 @@ Instant Coordinator::next_wake() const {
   const bool idle =
       sessions().size() == 0 && !membership_->awaits_channel_retry() && swarms_->unused().empty();
   const Instant sweep = idle ? next_sweep_ + kIdleSweepDelay : next_sweep_;
-  return std::min({sweep, rounds_->next_wake(), swarms_->next_wake(), membership_->next_wake()});
+  return std::min({sweep, schedules_->next_wake(), rounds_->asker().next_wake(),
+                   swarms_->next_wake(), membership_->next_wake()});
 }
 
 Epoch Coordinator::epoch() const {

@@ -34,6 +34,7 @@ class Reads;
 class Membership;
 class SwarmAdmin;
 class Router;
+class ScheduleRunner;
 }  // namespace coord
 
 class Coordinator final : public Core {
@@ -65,16 +66,17 @@ class Coordinator final : public Core {
   [[nodiscard]] Instant next_wake() const;
 
   // Each component uses only those above it.
-  std::unique_ptr<coord::StepContext> step_;       // time, options, sessions, output
-  std::unique_ptr<coord::AccessControl> access_;   // permissions and the audit log
-  std::unique_ptr<coord::RateLimiter> limiter_;    // per-sender rate limits
-  std::unique_ptr<coord::SwarmMap> swarms_;        // each swarm's ledger and services
-  std::unique_ptr<coord::RoundService> rounds_;    // sync rounds
-  std::unique_ptr<coord::StatusReporter> status_;  // swarm list and counters
-  std::unique_ptr<coord::Reads> reads_;            // deltas and queries
-  std::unique_ptr<coord::Membership> membership_;  // joining, heartbeats, leaving
-  std::unique_ptr<coord::SwarmAdmin> admin_;       // compacting and deleting swarms
-  std::unique_ptr<coord::Router> router_;          // message dispatch
+  std::unique_ptr<coord::StepContext> step_;          // time, options, sessions, output
+  std::unique_ptr<coord::AccessControl> access_;      // permissions and the audit log
+  std::unique_ptr<coord::RateLimiter> limiter_;       // per-sender rate limits
+  std::unique_ptr<coord::SwarmMap> swarms_;           // each swarm's ledger and services
+  std::unique_ptr<coord::ScheduleRunner> schedules_;  // recurring rounds and tasks
+  std::unique_ptr<coord::RoundService> rounds_;       // sync rounds
+  std::unique_ptr<coord::StatusReporter> status_;     // swarm list and counters
+  std::unique_ptr<coord::Reads> reads_;               // deltas and queries
+  std::unique_ptr<coord::Membership> membership_;     // joining, heartbeats, leaving
+  std::unique_ptr<coord::SwarmAdmin> admin_;          // compacting and deleting swarms
+  std::unique_ptr<coord::Router> router_;             // message dispatch
 
   bool started_ = false;
   Instant last_step_{0};

@@ -392,7 +392,7 @@ void Membership::attach(Swarm& swarm, Session& session) {
                                    swarm.publisher.last_broadcast(), swarm.ephemeral.keys().at()}));
   if (!first || session.role != Role::kMember) return;
   swarm.members.on_attached(session);
-  rounds_.ask_returned(session);
+  rounds_.asker().ask_returned(session);
 }
 
 void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
@@ -422,7 +422,7 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
              session.agent, kept, rows, session.options.stored_outbox))
       session.retired.insert(gone);
     session.wrote_all = beat.incarnations.empty();
-    rounds_.on_heartbeat(session, beat);
+    rounds_.answers().on_heartbeat(session, beat);
   }
   // A subscriber that lags for two heartbeats in a row has lost its broadcast connection.
   // If it still advances, its heartbeats have only waited in a queue.

@@ -47,14 +47,14 @@ void Router::on_job_done(const JobPtr& job) {
   for (const MessagePtr& message : answers) {
     const auto& response = get_as<StateResponse>(*message);
     if (const Session* session = step_.sessions().by_id(response.session))
-      rounds_.on_state_response(*session, response);
+      rounds_.answers().on_state_response(*session, response);
   }
 }
 
 void Router::dispatch(Session& session, const MessagePtr& message, const Admitted& admitted) {
   const Overload handlers{
       [&](const Submit&) {
-        rounds_.note_write();
+        rounds_.settler().note_write();
         swarms_.write(session, {},
                       [&](Swarm& swarm) { submit(swarm, session, message, admitted); });
       },
@@ -62,7 +62,7 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
         swarms_.write(session, {}, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
       },
       [&](const ClaimRequest& request) {
-        rounds_.note_write();
+        rounds_.settler().note_write();
         swarms_.write(session, {}, [&](Swarm& swarm) {
           swarm.claimants.on_request(session, request);
           const Revision head = swarm.ledger.head();
@@ -110,7 +110,7 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
       [&](const StateResponse& response) {
         Swarm* const swarm = swarms_.find(session.swarm);
         if (swarm == nullptr || !swarm->writes.holds_answer(session, message))
-          rounds_.on_state_response(session, response);
+          rounds_.answers().on_state_response(session, response);
       },
       [&](const CompactRequest& request) { admin_.on_compact(session, request); },
       [&](const DeleteSwarmRequest& request) { admin_.on_delete(session, request); },

@@ -91,7 +91,8 @@ COORDINATOR_ORDER = """
     inspection/task_findings inspection/claim_findings inspection/team_findings
     inspection/wait_survey inspection/wait_findings
     swarm_map offers/offer_results rounds/stored_report rounds/recent_reports
-    rounds/round_service rounds/round_answers rounds/round_conclusion schedules/scheduled_tasks
+    schedules/schedule_runner rounds/round_reporter rounds/round_asker rounds/round_settler
+    rounds/round_answers rounds/round_service
     gauges status_reporter reads membership swarm_admin
     router coordinator
 """.split()

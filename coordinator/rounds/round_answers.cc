@@ -1,14 +1,14 @@
-// RoundService: receives and screens the members' answers.
+#include "coordinator/rounds/round_answers.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "coordinator/offers/offer_results.h"
-#include "coordinator/rounds/round_service.h"
 #include "protocol/storage/revision_bump.h"
-#include "protocol/writes/shape.h"
 
 namespace waggle::coord {
 namespace {
@@ -74,7 +74,7 @@ bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, RoundId rou
 
 }  // namespace
 
-void RoundService::on_state_response(const Session& session, const StateResponse& response) {
+void RoundAnswers::on_state_response(const Session& session, const StateResponse& response) {
   Swarm* const swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;
   Round* asked = rounds_.find_recent(response.round);
@@ -89,7 +89,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   // Rebuilding an answer can cost far more than its delta, so only a round may cause that work.
   const bool is_late = swarm->early_decisions.misses(session.agent, response.round);
   if (response.delta && !needed && !is_late) return step_.count("ignored_round_answers");
-  if (intake_.full()) joined_.clear();
+  if (intake_.full()) settler_.forget_joined_offers();
   const SpentOffers::Process process{session.offer_owner(), session.agent};
   OutcomesByRound outcomes;
   AnswerIntake::Taken taken = intake_.take(
@@ -136,7 +136,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
     on_late_answer(response.round, session.swarm, session.agent, std::move(answer));
 }
 
-Screening RoundService::screen(const Swarm& swarm, const Session& session, const Round* round,
+Screening RoundAnswers::screen(const Swarm& swarm, const Session& session, const Round* round,
                                const Answer& answer, std::uint64_t& new_keys) {
   const bool covered = round == nullptr || round->covers(answer.key);
   if (!covered && round->request.all) return {.ignored = true};
@@ -177,17 +177,17 @@ Screening RoundService::screen(const Swarm& swarm, const Session& session, const
   return screening;
 }
 
-void RoundService::on_unusable_answer(const Session& session, Round& round,
+void RoundAnswers::on_unusable_answer(const Session& session, Round& round,
                                       AnswerIntake::Progress progress) {
   if (progress == AnswerIntake::Progress::kIncomplete ||
       !round.asking.asked_full.insert(session.agent).second)
     return;
   if (progress == AnswerIntake::Progress::kNoRoom) return step_.count("answers_without_room");
   step_.count("answers_asked_in_full");
-  step_.send(session.peer, make_message(state_request(round, session.agent)));
+  step_.send(session.peer, make_message(asker_.state_request(round, session.agent)));
 }
 
-void RoundService::spend_refused(Swarm& swarm, const Session& session, RoundId id,
+void RoundAnswers::spend_refused(Swarm& swarm, const Session& session, RoundId id,
                                  std::vector<OfferOutcome> refusals) {
   std::erase_if(refusals, [](const OfferOutcome& one) { return one.fate != OfferFate::kRefused; });
   for (const OfferOutcome& refusal : refusals)
@@ -196,7 +196,7 @@ void RoundService::spend_refused(Swarm& swarm, const Session& session, RoundId i
   send_offer_result(step_, session, {session.id, id, std::move(refusals)});
 }
 
-void RoundService::on_heartbeat(const Session& member, const AgentHeartbeat& heartbeat) {
+void RoundAnswers::on_heartbeat(const Session& member, const AgentHeartbeat& heartbeat) {
   Swarm* const swarm = swarms_.find(member.swarm);
   if (swarm == nullptr) return;
   swarm->spent_offers.on_heartbeat(
@@ -211,13 +211,13 @@ void RoundService::on_heartbeat(const Session& member, const AgentHeartbeat& hea
     again.asking.restricted.emplace(member.agent, member.rights);
     again.asking.asked_full.insert(member.agent);
     for (const AskedKey& key : decision->keys)
-      again.asking.keys.push_back(asked_key(*swarm, key.key));
-    if (StateRequest request = state_request(again, member.agent); !request.keys.empty())
+      again.asking.keys.push_back(RoundAsker::asked_key(*swarm, key.key));
+    if (StateRequest request = asker_.state_request(again, member.agent); !request.keys.empty())
       step_.send(member.peer, make_message(std::move(request)));
   }
 }
 
-void RoundService::on_belated_answer(RoundId round, Swarm& swarm, const AgentId& agent,
+void RoundAnswers::on_belated_answer(RoundId round, Swarm& swarm, const AgentId& agent,
                                      MemberAnswer answer) {
   OutcomesByRound outcomes;
   for (const ListedAnswer& entry : answer.list->entries)
@@ -229,17 +229,17 @@ void RoundService::on_belated_answer(RoundId round, Swarm& swarm, const AgentId&
   on_late_answer(round, swarm.ledger.id(), agent, std::move(answer));
 }
 
-void RoundService::on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,
+void RoundAnswers::on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,
                                   MemberAnswer answer) {
   DecidedRound* decided = rounds_.late_answer(round, swarm, agent, std::move(answer), step_.now());
   if (decided != nullptr) {
-    if (step_.now() >= decided->amend_at) amend_round(*decided);
+    if (step_.now() >= decided->amend_at) settler_.amend_round(*decided);
   } else {
     step_.count("ignored_round_answers");
   }
 }
 
-bool RoundService::has_usable_offer(const Swarm& swarm, Round& round, const AgentId& member,
+bool RoundAnswers::has_usable_offer(const Swarm& swarm, Round& round, const AgentId& member,
                                     const AnswerList& answer) const {
   const Session* const session = swarm.members.session_of(member);
   return std::ranges::any_of(answer.entries, [&](const ListedAnswer& entry) {

@@ -1,13 +1,17 @@
 #include "coordinator/rounds/round_service.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "base/limits.h"
+#include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/round_request.h"
+#include "features/tasks/task.h"
 #include "protocol/rounds/round_time.h"
 
 namespace waggle::coord {
@@ -20,20 +24,14 @@ RoundCall call_of(const Session& session, RequestId request) {
   return {session.swarm, session.agent, session.process_id(), request};
 }
 
-// Polls become rarer as the wait or the roster grows, and more frequent again near the deadline.
-Instant next_poll(const Round& round, Instant now) {
-  constexpr std::int64_t kShortestMillis = 25;
-  constexpr std::int64_t kLongestMillis = 1'000;
-  const std::int64_t relaxed = std::min({(now - round.request.started).count / 8,
-                                         (round.request.deadline - now).count / 2, kLongestMillis});
-  const std::int64_t shortest =
-      std::min<std::int64_t>(kShortestMillis + std::ssize(round.asking.roster), kLongestMillis);
-  return now + Millis{std::max(relaxed, shortest)};
-}
-
-// A large round takes longer anyway, and probing it costs more.
-Instant next_probe(const Round& round, Instant now) {
-  return now + Millis{250 + std::ssize(round.asking.roster) / 4};
+// The number of members that offered a value for one of the keys, which are sorted.
+std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys) {
+  std::set<AgentId> members;
+  AnswerMerge merge = round.merge_answers();
+  for (const Key& key : keys)
+    for (const Word& word : merge.take(key))
+      if (word.entry->is_offer()) members.insert(round.voter(round.asking.roster[word.member]));
+  return static_cast<std::uint32_t>(members.size());
 }
 
 }  // namespace
@@ -48,11 +46,11 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
     return;
   }
   Round round = plan_round(step_, session.swarm, request);
-  if (reports_.answer(session, call, round.request.named)) return;
+  if (reporter_.recent().answer(session, call, round.request.named)) return;
   round.request.caller = session.peer;
   round.request.caller_session = session.id;
   round.request.call = call;
-  round.result.interrupted = reports_.interrupted(call);
+  round.result.interrupted = reporter_.recent().interrupted(call);
   round.result.committed = static_cast<bool>(round.result.interrupted);
   round.request.asker =
       session.sender.together.empty() ? session.sender.own : session.sender.together;
@@ -79,13 +77,13 @@ void RoundService::withdraw(const Session& session, RequestId request) {
 }
 
 void RoundService::on_bye(const Session& session) {
-  reports_.forget(call_of(session, {}));
+  reporter_.recent().forget(call_of(session, {}));
   withdraw(session, {});
   // The application of a resumable agent may restore the offers in another.
   if (session.role != Role::kMember || session.resumes.first) return;
   AgentHeartbeat last;
   last.oldest_offer = {UINT64_MAX};
-  on_heartbeat(session, last);
+  answers_.on_heartbeat(session, last);
 }
 
 void RoundService::check_callers() {
@@ -114,259 +112,126 @@ Status RoundService::check_access(const Session& session, const SyncRequest& req
   return {};
 }
 
-void RoundService::start_scheduled() {
-  for (const std::size_t index : scheduler_.start_due(step_.now(), step_.wall_millis())) {
-    const Schedule& schedule = scheduler_.at(index);
-    SyncRequest request;
-    request.request = step_.random().id<RequestId>();
-    request.keys = schedule.keys;
-    request.set_options(schedule);
-    request.priority_given = true;
-    Round round = plan_round(step_, schedule.swarm, request);
-    round.request.schedule = index;
-    enqueue(std::move(round), check_round_keys(step_, request));
-  }
-}
-
 void RoundService::enqueue(Round&& round, const Status& admitted) {
   if (!admitted)
-    return report(round, RoundOutcome::kUnchanged, admitted.error().code, admitted.error().text);
+    return reporter_.report(round, RoundOutcome::kUnchanged, admitted.error().code,
+                            admitted.error().text);
   if (swarms_.find(round.request.swarm) == nullptr && round.request.min_offers == 0)
-    return report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-                  fmt::format("swarm '{}' has no members", round.request.swarm.value()));
+    return reporter_.report(round, RoundOutcome::kNoAgents, Code::kCommitted,
+                            fmt::format("swarm '{}' has no members", round.request.swarm.value()));
   if (const Status added = rounds_.add(round, step_.options().limits.rounds); !added) {
     step_.count("over_limit_rounds");
-    report(round, RoundOutcome::kUnchanged, added.error().code, added.error().text);
+    reporter_.report(round, RoundOutcome::kUnchanged, added.error().code, added.error().text);
   }
-}
-
-void RoundService::note_write() {
-  constexpr Millis kBusyPeriod{5'000};
-  busy_until_ = step_.now() + kBusyPeriod;
-  group_has_writes_ = true;
 }
 
 void RoundService::sweep() {
   check_callers();
   on_ancestor_loaded();  // the loader may have had no room
-  reports_.sweep();
+  reporter_.recent().sweep();
   rounds_.forget_decided(step_.now());
-  joined_.sweep(step_.sessions());
+  settler_.sweep();
   intake_.sweep(step_.sessions(),
                 [this](RoundId id) { return rounds_.find_recent(id) != nullptr; });
 }
 
-AskedKey RoundService::asked_key(const Swarm& swarm, const Key& key) {
-  const RecordPtr record = swarm.ledger.find(key);
-  const bool live = record && record->live();
-  return {key, live ? record->version : Revision{}, live ? record->content : Hash128{}};
+void RoundService::on_job_done(const JobPtr& job) {
+  for (Round* round : rounds_.unfinished())
+    if (round->settling.jobs.wanted == job)
+      round->settling.jobs.finished.push_back(std::exchange(round->settling.jobs.wanted, nullptr));
 }
 
-StateRequest RoundService::state_request(const Round& round, const AgentId& member) {
-  StateRequest request;
-  request.swarm = round.request.swarm;
-  request.start = step_.start_id();
-  request.round = round.id;
-  request.epoch = step_.epoch(round.request.swarm);
-  // A reminder repeats the original head, to which the key versions refer.
-  request.head = round.asking.head;
-  request.hlc = round.asking.hlc;
-  request.digest = round.asking.digest;
-  request.all = round.request.all;
-  request.full = round.asking.asked_full.contains(member);
-  request.waits = round.request.min_offers > 0;
-  request.dry_run = round.request.dry_run;
-  // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
-  if (round.request.all &&
-      swarms_.find(round.request.swarm)->filter.public_rights()->everything(Act::kRead))
-    request.patterns = round.request.patterns;
-  for (const AskedKey& asked : round.asking.keys)
-    if (round.asks(member, asked.key)) request.keys.push_back(asked);
-  request.remaining_millis =
-      std::max<std::int64_t>((round.request.deadline - step_.now()).count, 0);
-  return request;
+void RoundService::on_ancestor_loaded() {
+  for (Round* round : rounds_.unfinished()) round->settling.pending_ancestors = 0;
 }
 
-bool RoundService::has_private_keys(const Swarm& swarm, const Round& round) {
-  return std::ranges::any_of(round.request.wanted,
-                             [&](const Key& key) { return !swarm.filter.is_public(key); });
-}
-
-void RoundService::extend_roster(const Swarm& swarm, Round& round) {
-  // Agents may enter the area while the round waits.
-  if (round.request.min_offers > 0 && !round.request.area.empty()) {
-    if (!round.request.in_area) round.request.in_area.emplace();
-    if (const Session* caller = step_.sessions().by_peer(round.request.caller))
-      if (auto agents = swarm.presence.agents_in(*caller, round.request.area))
-        round.request.in_area = *std::move(agents);
-  }
-  const bool hidden = has_private_keys(swarm, round);
-  round.asking.outside.clear();
-  const std::vector<AgentId> members = swarm.members.roster();
-  round.asking.reserve(members.size());
-  for (const AgentId& member : members) {
-    if (round.asking.places.contains(member)) continue;
-    const Session* const session = step_.sessions().holder(round.request.swarm, member);
-    const RightsPtr rights = session != nullptr
-                                 ? session->rights
-                                 : access_.rights_of(nullptr, member, round.request.swarm);
-    if (hidden && std::ranges::none_of(round.request.wanted, [&](const Key& key) {
-          return rights->allows(Act::kRead, key.value());
-        }))
-      continue;
-    const AgentId voter = swarm.members.voter_of(member);
-    if (voter != member) round.asking.instances.emplace(member, voter);
-    if (round.request.in_area && !round.request.in_area->contains(voter)) {
-      round.asking.outside.emplace(member, rights);
-      continue;
-    }
-    round.enroll(member);
-    if ((round.request.all || hidden) && !rights->everything(Act::kRead))
-      round.asking.restricted.emplace(member, rights);
-  }
-  round.asking.absent.clear();
-  add_absent_voters(swarm, round);
-}
-
-void RoundService::add_absent_voters(const Swarm& swarm, Round& round) {
-  if (!step_.options().policies.count_votes()) return;
-  std::vector<AgentId> counted;
-  for (const auto& [member, rights] : round.asking.outside) counted.push_back(member);
-  if (!counted.empty())
-    counted.insert(counted.end(), round.asking.roster.begin(), round.asking.roster.end());
-  for (const AgentId& voter :
-       swarm.members.absent_voters(counted.empty() ? round.asking.roster : counted))
-    round.asking.absent.emplace(voter, access_.rights_of(nullptr, voter, round.request.swarm));
-}
-
-void RoundService::ask_member(const Round& round, const AgentId& member) {
-  if (const Session* session = step_.sessions().holder(round.request.swarm, member))
-    step_.send(session->peer, make_message(state_request(round, member)));
-}
-
-void RoundService::ask_returned(const Session& member) {
-  for (Round* round : rounds_.unfinished()) {
-    if (round->request.swarm != member.swarm || round->is_settling() ||
-        !round->misses(member.agent))
-      continue;
-    // Its rights may have changed while it was away.
-    if (!member.rights->everything(Act::kRead))
-      round->asking.restricted[member.agent] = member.rights;
-    ask_member(*round, member.agent);
-  }
-}
-
-void RoundService::poll_for_offers(Round& round) {
-  const std::size_t members = round.asking.roster.size();
-  extend_roster(*swarms_.find(round.request.swarm), round);
-  if (round.asking.roster.size() > members) round.phase = Round::Phase::kOffersChanged;
-  for (const AgentId& member : round.asking.roster)
-    if (!round.asking.offering.contains(member)) ask_member(round, member);
-  round.request.poll_at = next_poll(round, step_.now());
-  round.asking.remind_at = step_.now() + Millis{(round.request.deadline - step_.now()).count / 4};
-}
-
-// The transport, also that of a relay, notices a closed connection only when it sends.
-void RoundService::probe_missing(Round& round) {
-  const Swarm& swarm = *swarms_.find(round.request.swarm);
-  const MessagePtr probe = make_message(HeartbeatAck{});
-  const std::size_t dropped = round.drop_missing([&](const AgentId& member) {
-    if (const Session* session = swarm.members.session_of(member)) step_.send(session->peer, probe);
-    return !swarm.members.is_connected(member) && !swarm.lost_agents.may_reconnect(member);
+bool RoundService::lost_offering_member(const Round& round) const {
+  return std::ranges::any_of(round.asking.offering, [&](const AgentId& member) {
+    return step_.sessions().holder(round.request.swarm, member) == nullptr;
   });
-  round.asking.probe_at = next_probe(round, step_.now());
-  if (dropped == 0) return;
-  add_absent_voters(swarm, round);
-  step_.count("round_members_dropped", dropped);
-  wakes_at_once_ = true;
 }
 
-void RoundService::ask_after_wait(RoundId id) {
-  // An offer that arrives just in time must leave the members time to answer. A silent one would
-  // use all of it.
+void RoundService::conclude_finished() {
+  for (DecidedRound* decided : rounds_.due_amendments(step_.now())) settler_.amend_round(*decided);
+  for (Round& round : rounds_.starved(step_.now())) {
+    if (round.request.poll_at)
+      reporter_.report_too_few_offers(round);
+    else
+      reporter_.report(round, RoundOutcome::kTimeout, Code::kCommitted,
+                       "the round timed out waiting for other rounds on the same keys");
+  }
+  for (const RoundId id : rounds_.done_waiting()) asker_.ask_after_wait(id);
+  for (const SwarmId& id : rounds_.swarms_with_rounds()) {
+    const Swarm& swarm = *swarms_.find(id);
+    for (const RoundId round : rounds_.over(step_.now(), swarm.ledger.state(), swarm.last_offers))
+      conclude(round);
+  }
+  settler_.finish_group();
+}
+
+void RoundService::conclude(RoundId id) {
+  if (rounds_.find(id)->lacks_offers()) {
+    Round abandoned = rounds_.take(id);
+    return reporter_.report_too_few_offers(abandoned);
+  }
+  if (const Round& round = *rounds_.find(id); round.settling.through.empty() &&
+                                              round.settling.jobs.finished.empty() &&
+                                              lost_offering_member(round))
+    return asker_.ask_after_wait(id);
+  if (settler_.gives_way(*rounds_.find(id)) || !settler_.settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
-  const Millis last_asking{round.asking.answered == round.asking.roster.size() ? 10'000 : 2'000};
-  const Instant needed =
-      step_.now() + std::min(last_asking, round.request.deadline - round.request.started);
-  if (needed > round.request.deadline && !std::exchange(round.request.extended, true))
-    round.request.deadline = needed;
-  step_.count("rounds_asked_after_wait");
-  to_ask_again_.push_back(std::move(round));
+  settler_.keep_joined_offers(round);
+  Swarm& swarm = *swarms_.find(round.request.swarm);
+  std::map<AgentId, MemberAnswer> belated = std::exchange(round.settling.belated, {});
+  settler_.keep_for_late_answers(round);
+  report_or_ask_again(std::move(round));
+  for (auto& [agent, answer] : belated)
+    answers_.on_belated_answer(id, swarm, agent, std::move(answer));
 }
 
-void RoundService::ask(Round&& round) {
-  Swarm* const found = swarms_.find(round.request.swarm);
-  round.phase = Round::Phase::kAsked;
-  round.asking = {};
-  round.settling = {};
-  if (found != nullptr) extend_roster(*found, round);
-  if (round.request.min_offers > 0) round.request.poll_at = next_poll(round, step_.now());
-  // Not even the swarm need exist before its first member joins.
-  if (round.request.min_offers > 0 && round.asking.roster.empty() &&
-      round.attempt == Round::Attempt::kFirst)
-    return rounds_.defer(std::move(round));
-  if (found == nullptr)
-    return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");
-  Swarm& swarm = *found;
-  round.id = step_.random().id<RoundId>();
-  round.asking.scope = scope_of(round.request.all,
-                                round.request.all ? round.request.patterns : round.request.wanted);
-  round.asking.purges = step_.purges();
-  round.asking.head = swarm.ledger.head();
-  // Leaves a tick for the report of each member; see offer_bases.h.
-  step_.advance_clock({step_.clock().last().bits + round.asking.roster.size()});
-  round.asking.hlc = step_.clock().tick(step_.wall_millis());
-  round.asking.digest = swarm.filter.public_digest();
-  // A key that is named beside a glob is reported even if nobody offers it.
-  if (round.request.all)
-    for (const Key& pattern : round.request.patterns)
-      if (is_plain_key(pattern.value())) round.asking.mentioned.insert(pattern);
-  for (const auto& [key, offers] : round.result.refused) round.asking.mentioned.insert(key);
-  // Private keys cannot be broadcast: each member that may read them is asked directly.
-  const bool hidden = has_private_keys(swarm, round);
-  if (round.asking.roster.empty()) {
-    report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-           fmt::format("swarm '{}' has no live member to ask{}{}", round.request.swarm.value(),
-                       round.request.in_area ? " in this area" : "",
-                       hidden ? " that may read these keys" : ""));
-    return;
+void RoundService::report_or_ask_again(Round&& round) {
+  const Swarm& swarm = *swarms_.find(round.request.swarm);
+  // In a round over all keys, more may have changed than one request can name.
+  const bool time_left = step_.now() < round.request.deadline && !round.settling.stopped;
+  const std::size_t asked_again =
+      time_left ? std::min(round.settling.moved.size(), limits::kRoundKeys) : 0;
+  for (std::size_t i = asked_again; i < round.settling.moved.size(); ++i) {
+    const Key& key = round.settling.moved[i];
+    KeyReport moved;
+    moved.key = key;
+    moved.outcome = RoundOutcome::kMoved;
+    moved.strategy = to_text(step_.policy(key.value()).strategy);
+    if (const RecordPtr record = swarm.ledger.find(key); record && record->live())
+      moved.version = record->version;
+    round.result.reports.push_back(std::move(moved));
   }
-  for (const Key& key : round.request.wanted) round.asking.keys.push_back(asked_key(swarm, key));
-  const std::int64_t time = (round.request.deadline - step_.now()).count;
-  round.asking.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
-  round.asking.probe_at = next_probe(round, step_.now());
-  if (hidden || round.request.in_area) {
-    for (const AgentId& member : round.asking.roster) ask_member(round, member);
-  } else {
-    swarm.publisher.broadcast(state_request(round, {}));
+  if (asked_again > 0) {
+    round.settling.moved.resize(asked_again);
+    // The offers for these keys counted towards the minimum, so they must still be there.
+    if (round.request.min_offers > 0)
+      round.request.min_offers =
+          std::min(round.request.min_offers, members_offering(round, round.settling.moved));
+    round.attempt = Round::Attempt::kMovedKeys;
+    round.request.all = false;
+    round.request.wanted = std::move(round.settling.moved);
+    step_.count("rounds_asked_again");
+    return asker_.ask_again(std::move(round));
   }
-  step_.count("rounds_asked");
-  rounds_.start(std::move(round));
+  reporter_.redact_reports(round);
+  const Error stopped = round.settling.stopped.value_or(Error{Code::kCommitted, {}});
+  reporter_.report(round, worst_outcome(round), stopped.code, stopped.text);
 }
 
 void RoundService::ask_pending() {
-  start_scheduled();
-  for (Round& round : std::exchange(to_ask_again_, {})) ask(std::move(round));
-  while (std::optional<Round> next = rounds_.next_to_ask(step_.now())) ask(*std::move(next));
-  for (const RoundId id : rounds_.due_polls(step_.now())) poll_for_offers(*rounds_.find(id));
-  for (const auto& [id, member] : rounds_.reminders(step_.now()))
-    ask_member(*rounds_.find(id), member);
-  wakes_at_once_ = false;
-  for (const RoundId id : rounds_.due_probes(step_.now())) probe_missing(*rounds_.find(id));
-  store_schedules();
-}
-
-void RoundService::store_schedules() {
+  for (auto& [round, valid] : schedules_.take_due_rounds()) enqueue(std::move(round), valid);
+  asker_.ask_due();
   const bool purged = std::exchange(purges_seen_, step_.purges()) != step_.purges();
   if (purged) {
-    scheduler_.forget_texts();
     intake_.forget_retained();
-    joined_.clear();
-    reports_.on_purge();
+    settler_.forget_joined_offers();
+    reporter_.recent().on_purge();
   }
-  if (!step_.writable() && !purged) return;
-  if (auto schedules = scheduler_.take_changes(step_.now(), step_.wall_millis()))
-    step_.store_schedules(*std::move(schedules));
+  schedules_.store_configured_schedules(purged);
 }
 
 }  // namespace waggle::coord
