@@ -440,7 +440,7 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
   if ((session.options.interval || !swarm->filter.public_rights()->everything(Act::kRead)) &&
       session.rights->everything(Act::kRead))
     ack.digest = swarm->ledger.state().digest();
-  ack.waiting = swarm->tasks.on_heartbeat(session);
+  ack.waiting = swarm->task_service.assignment().on_heartbeat(session);
   ack.resend = swarm->restores.decisions();
   step_.send(session.peer, make_message(std::move(ack)));
 }

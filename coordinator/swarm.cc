@@ -20,8 +20,9 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       restores(step, ledger, access),
       resends(ledger),
       outboxes(step, ledger),
-      tasks(step, ledger, rules, claims, restores),
-      schedules(step, ledger, access, tasks),
+      tasks(step, ledger, claims),
+      task_service(step, ledger, rules, claims, restores, tasks),
+      schedules(step, ledger, access, tasks, task_service.writes()),
       proposal_rules(step, ledger, members, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
       mail(step, ledger, members, access),
@@ -42,18 +43,18 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
       activity(step, ledger, claims.table(), tasks) {
-  services = {&members,     &claims,   &proposals,     &waits,        &tasks,           &retention,
+  services = {&members,     &claims,   &proposals,     &waits,        &task_service,    &retention,
               &ephemeral,   &presence, &subscriptions, &conflicts,    &expiry,          &publisher,
               &journal,     &realtime, &trees,         &ancestors,    &lost_agents,     &mail,
               &claimants,   &values,   &activity,      &spent_offers, &early_decisions, &schedules,
               &last_offers, &restores, &resends,       &outboxes};
-  claims.set_delegate(tasks);
+  claims.set_delegate(task_service.assignment());
   claims.set_release_observer([this](const Claim& claim) { activity.on_released(claim); });
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
   writes.add_handler(proposals);
   writes.add_handler(schedules);  // its keys are below those of tasks
-  writes.add_handler(tasks);
+  writes.add_handler(task_service.writes());
   writes.add_handler(presence);
   writes.add_handler(mail);
   writes.add_handler(restores);
@@ -63,7 +64,7 @@ void Swarm::restore() {
   ledger.commit_migrated_records();
   const std::vector<Key> purged = ledger.repeat_purges();
   notify(&SwarmService::restore);
-  if (!purged.empty()) tasks.cancel_dependents_of(purged);
+  if (!purged.empty()) task_service.cancellation().cancel_dependents_of(purged);
   for (const Key& key : purged) {
     resends.note_purge(key);
     conflicts.on_purged(key);

@@ -73,7 +73,8 @@ struct Swarm {
   Restores restores;
   ResendGuard resends;
   RemoteOutboxes outboxes;
-  TaskService tasks;
+  TaskTable tasks;
+  TaskService task_service;
   ScheduleService schedules;
   ProposalRules proposal_rules;
   ProposalService proposals;

@@ -66,9 +66,10 @@ COORDINATOR_ORDER = """
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher claims/finished_requests claims/claim_service claims/claim_commits
-    claims/claim_taking claims/claim_holders services/restores tasks/task_service
-    tasks/task_writes tasks/task_marks tasks/task_expiry tasks/task_spawning tasks/task_steps
-    tasks/task_assignment tasks/task_cancellation tasks/task_groups proposals/proposal_service
+    claims/claim_taking claims/claim_holders services/restores tasks/task_table
+    tasks/task_access tasks/task_retention tasks/task_groups tasks/task_timers tasks/task_attempts
+    tasks/task_cancellation tasks/task_assignment tasks/task_writes tasks/task_marks
+    tasks/task_spawning tasks/task_steps tasks/task_service proposals/proposal_service
     mail/mailboxes mail/mail_service services/wait_service
     services/conflict_inbox services/conflict_service values/value_service
     writes/object_resolver

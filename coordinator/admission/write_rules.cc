@@ -71,7 +71,7 @@ std::optional<Outcome> WriteRules::check_submit(const Session& session,
   const bool fenced =
       refusal && (refusal->reason == Reason::kClaimed || refusal->reason == Reason::kNeedsProposal);
   // A writer that sends a token relies on its claim, so this error overrides those of other claims.
-  // TaskService checks the token of a task report.
+  // TaskWrites checks the token of a task report.
   const bool stale = (!refusal || fenced) && mutation.fence &&
                      claims_.of_token(mutation.fence) == nullptr && !is_task_key(first.key.value());
   if (stale)

@@ -23,7 +23,7 @@
 
 namespace waggle::coord {
 
-// A worker holds a task by claiming its key. This interface lets TaskService take part in those
+// A worker holds a task by claiming its key. This interface lets TaskAssignment take part in those
 // claims without ClaimService depending on it.
 class ClaimDelegate {
  public:

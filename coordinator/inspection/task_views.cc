@@ -143,7 +143,7 @@ Result<Document> tasks_by_age(Context& context, bool as_documents) {
   if (!filter) return std::unexpected(filter.error());
   const Result<std::uint64_t> after = context.after_number();
   if (!after) return std::unexpected(after.error());
-  const TaskService& tasks = context.swarm.tasks;
+  const TaskTable& tasks = context.swarm.tasks;
   const bool wants_ended = filter->wants_stage("done") || filter->wants_stage("cancelled");
   const auto scan = [&](auto at, const auto& end) {
     Json::Array items;
@@ -291,7 +291,7 @@ Result<Document> task_counts(Context& context) {
   const Result<TaskFilter> filter =
       read_task_filter(context.query.state.empty() ? "{}" : context.query.state);
   if (!filter) return std::unexpected(filter.error());
-  const TaskService& tasks = context.swarm.tasks;
+  const TaskTable& tasks = context.swarm.tasks;
   const bool reads_all = context.reader.rights->covers(Act::kRead, task_key("*").value());
   std::map<std::string_view, std::uint64_t> counts{
       {"waits", 0}, {"ready", 0}, {"held", 0}, {"later", 0}, {"dead", 0}};

@@ -101,7 +101,7 @@ std::pair<std::string_view, std::string> ScheduleService::add_task(const Schedul
     return {kTaskSkipped, fmt::format("task '{}' is still open", open->id)};
   if (const Capacity& capacity = ledger_.capacity(); capacity.is_short())
     return {kTaskRefused, capacity.full_text()};
-  const Outcome outcome = tasks_.add_scheduled(read_task(id, schedule.task).value());
+  const Outcome outcome = task_writes_.add_scheduled(read_task(id, schedule.task).value());
   if (outcome.code == Code::kCommitted) return {kTaskAdded, fmt::format("task '{}'", id)};
   if (outcome.code != Code::kConflict) return {kTaskRefused, outcome.text};
   return {kTaskSkipped, fmt::format("task '{}' already exists", id)};
@@ -129,7 +129,7 @@ Outcome ScheduleService::apply(const Session& session, const Mutation& mutation,
   if (changes) name_tasks(remark, "open tasks that keep the earlier settings", open_tasks(name));
   if (removes && find_configured(name) == nullptr) {
     name_tasks(remark, "cancelled its waiting tasks",
-               tasks_.cancel_scheduled(open_tasks(name), actor_of(session)));
+               task_writes_.cancel_scheduled(open_tasks(name), actor_of(session)));
     name_tasks(remark, "still open", open_tasks(name));
   }
   std::optional<Register> value;

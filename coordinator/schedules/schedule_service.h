@@ -18,14 +18,20 @@
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/schedules/scheduler.h"
-#include "coordinator/tasks/task_service.h"
+#include "coordinator/tasks/task_writes.h"
 
 namespace waggle::coord {
 
 class ScheduleService final : public SwarmService, public KeyspaceHandler {
  public:
-  ScheduleService(StepContext& step, Ledger& ledger, AccessControl& access, TaskService& tasks)
-      : step_(step), ledger_(ledger), access_(access), tables_(ledger.tables()), tasks_(tasks) {}
+  ScheduleService(StepContext& step, Ledger& ledger, AccessControl& access, const TaskTable& tasks,
+                  TaskWrites& task_writes)
+      : step_(step),
+        ledger_(ledger),
+        access_(access),
+        tables_(ledger.tables()),
+        tasks_(tasks),
+        task_writes_(task_writes) {}
 
   [[nodiscard]] const ScheduleRecords& records() const { return records_; }
   // The configured or added schedule of that name, or null.
@@ -59,7 +65,8 @@ class ScheduleService final : public SwarmService, public KeyspaceHandler {
   Ledger& ledger_;
   AccessControl& access_;
   SideTables& tables_;
-  TaskService& tasks_;
+  const TaskTable& tasks_;
+  TaskWrites& task_writes_;
   ScheduleRecords records_;
 };
 

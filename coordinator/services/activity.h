@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "coordinator/state/swarm_service.h"
-#include "coordinator/tasks/task_service.h"
+#include "coordinator/tasks/task_table.h"
 
 namespace waggle::coord {
 
@@ -43,7 +43,7 @@ class Activity final : public SwarmService {
     std::uint64_t max_lag = 0;
   };
 
-  Activity(StepContext& step, const Ledger& ledger, const Claims& claims, const TaskService& tasks)
+  Activity(StepContext& step, const Ledger& ledger, const Claims& claims, const TaskTable& tasks)
       : step_(step), ledger_(ledger), claims_(claims), tasks_(tasks) {}
 
   // Call it before the end of the claim is committed.
@@ -76,7 +76,7 @@ class Activity final : public SwarmService {
   StepContext& step_;
   const Ledger& ledger_;
   const Claims& claims_;
-  const TaskService& tasks_;
+  const TaskTable& tasks_;
   std::int64_t last_commit_ = 0;
   std::int64_t last_progress_ = 0;
   std::map<std::string, Run, std::less<>> runs_;      // by the pattern of the claim

@@ -260,7 +260,7 @@ void WaitService::tick() {
   }
 }
 
-// Runs before TaskService forgets its pins. The senders repeat their queries, and then learn that
+// Runs before TaskTable forgets its pins. The senders repeat their queries, and then learn that
 // the tasks are gone.
 void WaitService::on_clear() {
   while (!for_tasks_.empty()) remove(*for_tasks_.begin());

@@ -11,7 +11,7 @@
 #include "coordinator/mail/mail_service.h"
 #include "coordinator/proposals/proposal_service.h"
 #include "coordinator/state/swarm_service.h"
-#include "coordinator/tasks/task_service.h"
+#include "coordinator/tasks/task_table.h"
 
 namespace waggle::coord {
 
@@ -27,7 +27,7 @@ class WaitService final : public SwarmService {
     bool answered = false;    // it only keeps its tasks for the query about the next page
   };
 
-  WaitService(StepContext& step, const Ledger& ledger, const ReadFilter& filter, TaskService& tasks,
+  WaitService(StepContext& step, const Ledger& ledger, const ReadFilter& filter, TaskTable& tasks,
               const ProposalService& proposals, MailService& mail)
       : step_(step),
         ledger_(ledger),
@@ -63,7 +63,7 @@ class WaitService final : public SwarmService {
   StepContext& step_;
   const Ledger& ledger_;
   const ReadFilter& filter_;
-  TaskService& tasks_;
+  TaskTable& tasks_;
   const ProposalService& proposals_;
   MailService& mail_;
 

@@ -1,22 +1,21 @@
-// Assigns ready tasks to workers, and follows the claims by which they hold them.
+#include "coordinator/tasks/task_assignment.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
+#include <string_view>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/glob.h"
 #include "base/json/document_fields.h"
+#include "base/json/json_document.h"
 #include "base/text.h"
-#include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "protocol/calls/claim_end.h"
-#include "protocol/sessions/actor.h"
 #include "protocol/values/detached.h"
 
 namespace waggle::coord {
@@ -28,19 +27,8 @@ constexpr std::size_t kPrefetchedTaskBytes = std::size_t{4} << 10;
 
 }  // namespace
 
-AgentId TaskService::worker_name(const AgentId& agent, const Claim& claim) {
-  return is_anonymous(agent) && !claim.label.empty() ? AgentId(claim.label) : actor_name(agent);
-}
-
-bool TaskService::is_overdue(const Claim& claim) const {
-  const auto task = active_.find(task_id_of(claim.pattern));
-  return claim.started_wall_millis != 0 && task != active_.end() &&
-         task->second.deadline_millis > 0 &&
-         step_.wall_millis() >= claim.started_wall_millis + task->second.deadline_millis;
-}
-
-ClaimResult TaskService::take(const Session& session, const ClaimRequest& request) {
-  follow_wall_clock();
+ClaimResult TaskAssignment::take(const Session& session, const ClaimRequest& request) {
+  timers_.follow_wall_clock();
   WaitingClaim wanted;
   wanted.wanted = requested_claim(session, request);
   wanted.session = session.id;
@@ -54,11 +42,11 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   const Claim* held = claims_.table().find(
       taken != assignments_.end() ? task_key(taken->second).value() : request.pattern);
   if (held != nullptr && !held->stopping && held->holder == wanted.wanted.holder) {
-    if (!is_overdue(*held)) return attach_document(session, claims_.extend(*held));
+    if (!timers_.is_overdue(*held)) return attach_document(session, claims_.extend(*held));
     step_.count("tasks_past_deadline");
     claims_.revoke(std::string(held->pattern), kDeadlinePassed);
   }
-  expire_tasks();
+  timers_.expire_tasks();
   const auto id = queue_.next(request.pattern, wanted.can, step_.now());
   const std::optional<ClaimResult> refusal = id ? assignment_refusal() : std::nullopt;
   if (refusal && continues_trees(*refusal))
@@ -72,7 +60,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   if (refusal) return *refusal;
   if (id) {
     // A crash in the next task could lose this one's report, which must not make it dead.
-    const Task& task = active_.find(*id)->second;
+    const Task& task = table_.active().find(*id)->second;
     return assign(
         session, wanted, *id,
         task.attempts < task.retries ? std::min(request.count, limits::kTasksPerRequest) : 1);
@@ -92,7 +80,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   return none;
 }
 
-std::optional<ClaimResult> TaskService::assignment_refusal() const {
+std::optional<ClaimResult> TaskAssignment::assignment_refusal() const {
   if (const Status room = claims_.table().room_for(claim_on(kTaskKeys)); !room)
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
   if (const std::optional<Outcome> paused = ledger_.capacity().check_assignment())
@@ -105,13 +93,13 @@ std::optional<ClaimResult> TaskService::assignment_refusal() const {
 }
 
 // Only the end of a tree frees its records.
-bool TaskService::continues_trees(const ClaimResult& refusal) const {
+bool TaskAssignment::continues_trees(const ClaimResult& refusal) const {
   return refusal.reason == Reason::kStateFull && !restores_.awaits_workers() &&
          ledger_.capacity().has_room_for(Purpose::kProgress);
 }
 
-ClaimResult TaskService::wait_in_line(const Session& worker, WaitingClaim wanted,
-                                      const std::optional<ClaimResult>& obstacle) {
+ClaimResult TaskAssignment::wait_in_line(const Session& worker, WaitingClaim wanted,
+                                         const std::optional<ClaimResult>& obstacle) {
   Millis interval = kStandingWaitInterval;
   if (worker.role != Role::kClient) {
     interval = std::max(kWaitRepeatInterval, Millis{step_.options().beat.interval_millis});
@@ -130,7 +118,7 @@ ClaimResult TaskService::wait_in_line(const Session& worker, WaitingClaim wanted
   return result;
 }
 
-std::vector<RequestId> TaskService::on_heartbeat(const Session& session) {
+std::vector<RequestId> TaskAssignment::on_heartbeat(const Session& session) {
   if (!session.waits) return {};
   queue_.line().keep_alive(*session.waits, step_.now());
   return session.waits->requests;
@@ -138,11 +126,11 @@ std::vector<RequestId> TaskService::on_heartbeat(const Session& session) {
 
 // A prefetched task may have to wait, and a crash just after its start costs no attempt. So this
 // takes only small tasks that occupy nothing while they wait and would be retried anyway.
-std::optional<PrefetchedTask> TaskService::prefetch(const Session& worker,
-                                                    const WaitingClaim& wanted) {
+std::optional<PrefetchedTask> TaskAssignment::prefetch(const Session& worker,
+                                                       const WaitingClaim& wanted) {
   const std::optional<std::string> id = queue_.next(wanted.wanted.pattern, wanted.can, step_.now());
-  if (!id || lost_prefetched_.contains(*id)) return std::nullopt;
-  const Task& task = active_.find(*id)->second;
+  if (!id || attempts_.was_lost_prefetched(*id)) return std::nullopt;
+  const Task& task = table_.active().find(*id)->second;
   const Key key = task_key(*id);
   if (task.deadline_millis > 0 || !task.group.empty() || task.attempts > 0 || task.retries == 0 ||
       task.expires_wall_millis > 0 || !task.after.empty() || !task.parent.empty() || task.budget ||
@@ -158,8 +146,8 @@ std::optional<PrefetchedTask> TaskService::prefetch(const Session& worker,
   return PrefetchedTask{key.value(), ledger_.next_token(), std::move(document.bytes)};
 }
 
-ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wanted,
-                                const std::string& id, std::size_t count) {
+ClaimResult TaskAssignment::assign(const Session& worker, const WaitingClaim& wanted,
+                                   const std::string& id, std::size_t count) {
   Claim claim = wanted.wanted;
   claim.pattern = task_key(id).value();
   if (!worker.rights->allows(Act::kWrite, claim.pattern))
@@ -168,13 +156,13 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
         fmt::format(
             "this worker may claim the task '{}' but not report on it; allow it to write '{}'", id,
             claim.pattern));
-  count_start(active_.at(id).group);
+  groups_.count_start(table_.active().at(id).group);
   claim.token = ledger_.next_token();
   claim.asked = wanted.request;
   claim.started_wall_millis = step_.wall_millis();
   queue_.hold(id);
-  if (const std::int64_t deadline = active_.find(id)->second.deadline_millis; deadline > 0)
-    set_deadline(id, step_.now() + Millis{deadline});
+  if (const std::int64_t deadline = table_.active().find(id)->second.deadline_millis; deadline > 0)
+    timers_.set_deadline(id, step_.now() + Millis{deadline});
   assignments_[{claim.holder, claim.asked}] = id;
   std::vector<Claim> claims;
   claims.push_back(std::move(claim));
@@ -197,14 +185,14 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
   return result;
 }
 
-Json TaskService::outcome_for(const Session& worker, const std::string& id, bool tree,
-                              std::map<std::string, std::string>& known) const {
-  const auto found = active_.find(id);
-  const std::string slot = awaited_slot(id, tree);
-  if (tree && is_in_cancelled_tree(id)) return Json::object({{"state", "cancelled"}});
-  if (found == active_.end() && !is_join(slot))
-    return Json::object({{"state", done_.contains(id) ? "done" : "cancelled"}});
-  if (found != active_.end() && found->second.state == TaskState::kDead) {
+Json TaskAssignment::outcome_for(const Session& worker, const std::string& id, bool tree,
+                                 std::map<std::string, std::string>& known) const {
+  const auto found = table_.active().find(id);
+  const std::string slot = table_.awaited_slot(id, tree);
+  if (tree && table_.is_in_cancelled_tree(id)) return Json::object({{"state", "cancelled"}});
+  if (found == table_.active().end() && !is_join(slot))
+    return Json::object({{"state", table_.is_done(id) ? "done" : "cancelled"}});
+  if (found != table_.active().end() && found->second.state == TaskState::kDead) {
     const Task& task = found->second;
     std::string why = task.failures.empty() ? "" : task.failures.back().why;
     // JSON makes control characters six times as long, and all outcomes must fit in one value.
@@ -212,7 +200,7 @@ Json TaskService::outcome_for(const Session& worker, const std::string& id, bool
       why = printable(why, limits::kTaskWhyBytes / 4);
     return Json::object({{"state", "dead"}, {"why", why}});
   }
-  const std::string dead = dead_dependency(slot, known);
+  const std::string dead = table_.dead_dependency(slot, known);
   if (dead.empty()) return Json::object({{"state", "open"}});
   const bool readable = worker.rights->allows(Act::kRead, task_key(dead).value());
   return Json::object(
@@ -220,11 +208,11 @@ Json TaskService::outcome_for(const Session& worker, const std::string& id, bool
        {"why", fmt::format("it waits for the dead task '{}'", readable ? dead : "(hidden)")}});
 }
 
-ClaimResult TaskService::attach_document(const Session& worker, ClaimResult taken) const {
+ClaimResult TaskAssignment::attach_document(const Session& worker, ClaimResult taken) const {
   taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
   taken.swarm = rules_.swarm_mark();
-  const auto task = active_.find(task_id_of(taken.pattern));
-  if (task == active_.end() || !taken.task) return taken;
+  const auto task = table_.active().find(task_id_of(taken.pattern));
+  if (task == table_.active().end() || !taken.task) return taken;
   std::size_t bytes = 0;
   Json outcomes = Json::Object{};
   std::map<std::string, std::string> known;
@@ -237,7 +225,7 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
     }
     if (task->second.always) {
       outcomes.set(id, outcome_for(worker, id, task->second.after_tree.contains(id), known));
-      if (!done_.contains(id)) continue;
+      if (!table_.is_done(id)) continue;
     }
     const std::string_view stored = member_text(document->bytes, "result");
     const std::optional<Stub> stub = member_stub(document->bytes, "result");
@@ -258,56 +246,75 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
   return taken;
 }
 
-void TaskService::on_claim_renewed(const Claim& claim) {
-  unconfirmed_.erase(std::string(task_id_of(claim.pattern)));
-}
-
-void TaskService::on_claim_ending(const Claim& claim, const std::string& given_failure,
-                                  std::vector<Change>& changes) {
-  const std::string id(task_id_of(claim.pattern));
-  const auto found = active_.find(id);
-  if (found == active_.end()) return;
-  const std::string failure =
-      given_failure.empty() && is_overdue(claim) ? kDeadlinePassed : given_failure;
-  const std::int64_t stop_millis = failure == kDeadlinePassed ? limits::kTaskStopMillis : 0;
-  if (stop_millis > 0) reserve_slot(found->second, step_.now() + Millis{stop_millis});
-  // A waiter that never renewed may have died before the assignment, so it costs no attempt.
-  const bool unconfirmed = unconfirmed_.erase(id) > 0;
-  if (claim.prefetched && !failure.empty()) lost_prefetched_.insert(id);
-  if (failure.empty() || unconfirmed || claim.prefetched) {
-    set_deadline(id, Instant::never());
-    queue_.give_back(id, ready_at(step_.now(), stop_millis));
-    if (note_stop(found->second, claim, failure.empty() ? "given back" : "lost"))
-      changes.push_back(task_change(found->second));
-  } else {
-    TaskReport report;
-    report.why = failure;
-    TaskFailure attempt = attempt_of(claim, claim.holder.agent);
-    attempt.lost = stop_millis == 0;
-    fail_attempt(found->second, std::move(attempt), std::move(report), changes, stop_millis);
+void TaskAssignment::explain_held_back(const WaitingClaim& wanted, ClaimResult& answer) {
+  const Session* const worker = step_.sessions().by_id(wanted.session);
+  const auto is_visible = [&](const std::string& id) {
+    return worker != nullptr && worker->rights->allows(Act::kRead, task_key(id).value());
+  };
+  const QueuedTask* const task = queue_.held_back(wanted, step_.now());
+  if (task == nullptr || !is_visible(task->id)) {
+    const auto alone = std::ranges::find_if(attempts_.throttled(), [&](const std::string& id) {
+      return attempts_.waits_alone(id) && glob_match(wanted.wanted.pattern, task_key(id).value()) &&
+             std::ranges::includes(wanted.can, table_.active().at(id).needs) && is_visible(id);
+    });
+    if (alone == attempts_.throttled().end()) {
+      const QueuedTask* const halted = queue_.halted(wanted);
+      if (halted == nullptr || table_.is_in_cancelled_tree(halted->id) || !is_visible(halted->id))
+        return;
+      const std::string& tree =
+          table_.trees().find(halted->id)->nearest(&TaskNode::is_over_budget)->id;
+      answer.held_back = true;
+      answer.text =
+          fmt::format("tasks are held back: '{}' has used its budget; see `waggle task budget`",
+                      is_visible(tree) ? tree : halted->id);
+      return;
+    }
+    answer.held_back = true;
+    answer.text = fmt::format(
+        "tasks are held back: '{}' is throttled for another {} s", *alone,
+        (table_.active().at(*alone).retry_wall_millis - step_.wall_millis() + 999) / 1'000);
+    return;
   }
+  const TaskQueue::Group& group = queue_.groups().at(task->group);
+  answer.held_back = true;
+  std::string reason = "is paused; see `waggle task resume`";
+  if (group.opens_at != Instant::never()) {
+    reason = group.reached > 0
+                 ? fmt::format("is limited to {}", fmt::join(group.rate_texts(), " and "))
+                 : fmt::format("is {}", group.state(step_.now()));
+    reason += fmt::format("; the next task can start in {} s, for a worker that waits",
+                          ((group.opens_at - step_.now()).count + 999) / 1'000);
+  }
+  answer.text =
+      fmt::format("tasks are held back: the group '{}' {}", printable(task->group), reason);
 }
 
-void TaskService::on_claim_handed_over(const Claim& claim) {
-  const auto found = active_.find(task_id_of(claim.pattern));
-  if (found != active_.end() && note_stop(found->second, claim, "handed over"))
-    ledger_.commit({task_change(found->second)});
+void TaskAssignment::on_claim_renewed(const Claim& claim) {
+  attempts_.confirm(std::string(task_id_of(claim.pattern)));
 }
 
-void TaskService::on_claim_dropped(const Claim& claim) {
+void TaskAssignment::on_claim_ending(const Claim& claim, const std::string& failure,
+                                     std::vector<Change>& changes) {
+  attempts_.end_unreported(claim, failure, changes);
+}
+
+void TaskAssignment::on_claim_handed_over(const Claim& claim) {
+  const auto found = table_.active().find(task_id_of(claim.pattern));
+  if (found != table_.active().end() && attempts_.note_stop(found->second, claim, "handed over"))
+    ledger_.commit({table_.task_change(found->second)});
+}
+
+void TaskAssignment::on_claim_dropped(const Claim& claim) {
   if (claim.asked) assignments_.erase({claim.holder, claim.asked});
   ledger_.capacity().attempts_without_room().erase(claim.pattern);
   if (!is_task_key(claim.pattern)) return;
   const std::string id(task_id_of(claim.pattern));
-  if (const auto task = active_.find(id); task != active_.end()) await_expiry(task->second);
-  if (!claim.stopping) return;
-  if (stopping_.erase(id) == 0) return;
-  set_deadline(id, Instant::never());
-  queue_.finish(id, false);
-  unpin(id);
+  if (const auto task = table_.active().find(id); task != table_.active().end())
+    timers_.await_expiry(task->second);
+  if (claim.stopping) cancellation_.on_stopped(id);
 }
 
-void TaskService::serve_waiters() {
+void TaskAssignment::serve_waiters() {
   const std::optional<ClaimResult> paused = assignment_refusal();
   for (const WaitingClaim& timed_out : queue_.line().take_expired(step_.now())) {
     ClaimResult result;
@@ -320,9 +327,9 @@ void TaskService::serve_waiters() {
     claims_.notify_waiter(timed_out, std::move(result));
   }
   if (!step_.may_delete()) return;
-  follow_wall_clock();
-  expire_tasks();
-  // Promote even if no claim can be granted, or next_wake() would stay in the past.
+  timers_.follow_wall_clock();
+  timers_.expire_tasks();
+  // Promote even if no claim can be granted, or service_.next_wake() would stay in the past.
   queue_.promote(step_.now());
   while ((!paused || continues_trees(*paused)) &&
          claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
@@ -337,7 +344,7 @@ void TaskService::serve_waiters() {
     claims_.notify_waiter(waiting, std::move(result));
     if (!granted) continue;
     claims_.await_renewal(task_key(id).value(), waiting.wanted.ttl_millis);
-    unconfirmed_.insert(id);
+    attempts_.await_confirmation(id);
   }
 }
 

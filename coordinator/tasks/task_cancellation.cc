@@ -1,19 +1,19 @@
-// Cancels a task with its descendants, and on request the tasks that depend on them. Purges an
-// ended one.
+#include "coordinator/tasks/task_cancellation.h"
 
 #include <algorithm>
 #include <cstddef>
-#include <deque>
 #include <functional>
 #include <map>
 #include <ranges>
+#include <string_view>
+#include <utility>
+#include <variant>
 
 #include <fmt/format.h>
 
-#include "coordinator/tasks/task_service.h"
+#include "coordinator/admission/access_control.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
-#include "protocol/sessions/actor.h"
 #include "protocol/values/detached.h"
 
 namespace waggle::coord {
@@ -46,58 +46,58 @@ std::size_t inherited_dependencies(const TaskQueue::Slots& slots,
 
 }  // namespace
 
-Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
-                            const Author& author) {
-  if (!active_.contains(id) && !has_open_tree(id)) return not_open(entry.key, id);
-  if (auto denied = check_owner(session, entry.key, find(id).value())) return *std::move(denied);
+Outcome TaskCancellation::cancel(const Session& session, const Entry& entry, const std::string& id,
+                                 const Author& author) {
+  if (!table_.active().contains(id) && !table_.has_open_tree(id))
+    return access_.not_open(entry.key, id);
+  if (auto denied = access_.check_owner(session, entry.key, table_.find(id).value()))
+    return *std::move(denied);
   const std::set<std::string> tree = slots_of_tree(id);
   std::vector<std::string> dependents = dependents_of(tree);
   if (auto refusal = check_dependents(session, entry, tree, dependents)) return *std::move(refusal);
   ledger_.commit(cancel_tree(id, std::move(dependents), actor_of(session)), author);
-  Outcome outcome = ledger_.committed();
-  if (ended_.bytes() > ended_bytes_max()) evict_ended();
-  serve_waiters();  // its group may have room now, or an "always" task be ready
-  return outcome;
+  return ledger_.committed();
 }
 
-std::set<std::string> TaskService::slots_of_tree(const std::string& id) {
+std::set<std::string> TaskCancellation::slots_of_tree(const std::string& id) {
   if (!queue_.contains(join_of(id))) return {id};
   std::set<std::string> slots;
-  for (const TaskNode* member : trees_.find(id)->members()) {
+  for (const TaskNode* member : table_.trees().find(id)->members()) {
     if (queue_.contains(join_of(member->id))) slots.insert(join_of(member->id));
-    if (active_.contains(member->id)) slots.insert(member->id);
+    if (table_.active().contains(member->id)) slots.insert(member->id);
   }
   return slots;
 }
 
-std::vector<Change> TaskService::cancel_tree(const std::string& id,
-                                             std::vector<std::string> dependents,
-                                             const AgentId& by) {
+std::vector<Change> TaskCancellation::cancel_tree(const std::string& id,
+                                                  std::vector<std::string> dependents,
+                                                  const AgentId& by) {
   std::vector<std::string> ids = std::move(dependents);
   if (queue_.contains(join_of(id))) {
-    TaskNode& node = *trees_.find(id);
+    TaskNode& node = *table_.trees().find(id);
     node.cancelled = true;
     std::vector<std::string> descendants;
     for (const TaskNode* member : node.members()) {
       if (queue_.contains(member->id)) queue_.set_halted(member->id, true);
-      if (member != &node && active_.contains(member->id)) descendants.push_back(member->id);
+      if (member != &node && table_.active().contains(member->id))
+        descendants.push_back(member->id);
     }
     ids.append_range(slice(std::move(descendants), by));
   }
-  const bool is_done = !active_.contains(id);
+  const bool is_done = !table_.active().contains(id);
   if (!is_done) ids.push_back(id);
   std::vector<Change> changes = cancel_all(ids, by);
-  if (is_done) changes.push_back(amend(id, [](Task& task) { task.tree_cancelled = true; }));
+  if (is_done) changes.push_back(table_.amend(id, [](Task& task) { task.tree_cancelled = true; }));
   return changes;
 }
 
 // A task that waits for a tree is cancelled with it, whoever has added that task.
-std::optional<Outcome> TaskService::check_dependents(
+std::optional<Outcome> TaskCancellation::check_dependents(
     const Session& session, const Entry& entry, const std::set<std::string>& tree,
     const std::vector<std::string>& dependents) const {
   std::vector<std::string> others = dependents;
   std::erase_if(others, [&](const std::string& other) {
-    return std::ranges::any_of(active_.at(other).after_tree,
+    return std::ranges::any_of(table_.active().at(other).after_tree,
                                [&](const std::string& id) { return tree.contains(join_of(id)); });
   });
   if (!others.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true") {
@@ -127,13 +127,14 @@ std::optional<Outcome> TaskService::check_dependents(
                                        "dependencies; cancel some of them first",
                                        kInheritedDependenciesMax));
   for (const std::string& other : others)
-    if (auto denied = check_owner(session, entry.key, active_.at(other))) return denied;
+    if (auto denied = access_.check_owner(session, entry.key, table_.active().at(other)))
+      return denied;
   return std::nullopt;
 }
 
-std::vector<Change> TaskService::cancel_all(const std::vector<std::string>& ids,
-                                            const AgentId& by) {
-  for (const std::string& id : ids | std::views::reverse) note_cancelled(active_.at(id));
+std::vector<Change> TaskCancellation::cancel_all(const std::vector<std::string>& ids,
+                                                 const AgentId& by) {
+  for (const std::string& id : ids | std::views::reverse) note_cancelled(table_.active().at(id));
   std::vector<Change> changes;
   std::size_t bytes = 0;
   for (const std::string& id : ids) {
@@ -147,7 +148,7 @@ std::vector<Change> TaskService::cancel_all(const std::vector<std::string>& ids,
   return changes;
 }
 
-std::vector<std::string> TaskService::slice(std::vector<std::string> ids, const AgentId& by) {
+std::vector<std::string> TaskCancellation::slice(std::vector<std::string> ids, const AgentId& by) {
   std::vector<std::string> first;
   std::size_t waiting = 0;
   for (std::string& id : ids | std::views::reverse) {
@@ -161,18 +162,23 @@ std::vector<std::string> TaskService::slice(std::vector<std::string> ids, const 
   return first;
 }
 
-void TaskService::cancel_next_slice() {
+void TaskCancellation::cancel_next_slice() {
   auto [ids, by] = std::move(cancelling_.front());
   cancelling_.pop_front();
   next_slice_at_ = step_.now() + Millis{1};
   std::erase_if(ids, [this](const std::string& id) {
-    return !active_.contains(id) || !is_in_cancelled_tree(id);
+    return !table_.active().contains(id) || !table_.is_in_cancelled_tree(id);
   });
   if (!ids.empty()) ledger_.commit(cancel_all(ids, by));
 }
 
-std::vector<std::string> TaskService::cancel_scheduled(std::vector<std::string> ids,
-                                                       const AgentId& by) {
+void TaskCancellation::resume_cancellation(std::vector<std::string> ids) {
+  const AgentId by(kCoordinatorName);
+  if (!ids.empty()) cancelling_.push_front({slice(std::move(ids), by), by});
+}
+
+std::vector<std::string> TaskCancellation::cancel_waiting(std::vector<std::string> ids,
+                                                          const AgentId& by) {
   std::size_t count = 0;
   std::size_t bytes = 0;
   std::erase_if(ids, [&](const std::string& id) {
@@ -181,38 +187,36 @@ std::vector<std::string> TaskService::cancel_scheduled(std::vector<std::string> 
     bytes += wire_size(task_key(id), *ledger_.find(task_key(id)));
     return ++count > limits::kCancelledDependents || bytes > limits::kCancelledDependentsBytes;
   });
-  if (ids.empty()) return ids;
-  ledger_.commit_for_session(cancel_all(ids, by));
-  serve_waiters();  // they may have limited their group
+  if (!ids.empty()) ledger_.commit_for_session(cancel_all(ids, by));
   return ids;
 }
 
-void TaskService::cancel_dependents_of(const std::vector<Key>& purged) {
+void TaskCancellation::cancel_dependents_of(const std::vector<Key>& purged) {
   const std::set<Key> keys(purged.begin(), purged.end());
   const auto is_purged = [&](const std::string& id) { return keys.contains(task_key(id)); };
   std::vector<std::string> orphans;
-  for (const auto& [id, task] : active_)
+  for (const auto& [id, task] : table_.active())
     if (!task.always && std::ranges::any_of(task.after, is_purged)) orphans.push_back(id);
   for (const std::string& id : orphans)
-    if (active_.contains(id))
+    if (table_.active().contains(id))
       ledger_.commit(cancel_tree(id, dependents_of(slots_of_tree(id)), AgentId(kCoordinatorName)));
 }
 
-Outcome TaskService::purge(const Session& session, const Entry& entry, const std::string& id,
-                           const Author& author) {
+Outcome TaskCancellation::purge(const Session& session, const Entry& entry, const std::string& id,
+                                const Author& author) {
   const auto refused = [&](std::string_view why) {
     return ledger_.refusal(entry.key, Code::kConflict, Reason::kNone,
                            fmt::format("cannot purge the task '{}': {}", id, why));
   };
-  if (is_open(id)) return refused("it has not ended; cancel it first");
-  if (const TaskNode* const node = trees_.find(id);
+  if (table_.is_open(id)) return refused("it has not ended; cancel it first");
+  if (const TaskNode* const node = table_.trees().find(id);
       node != nullptr && (node->parent != nullptr || !node->children.empty())) {
-    if (queue_.contains(join_of(trees_.find(id)->root().id)))
+    if (queue_.contains(join_of(table_.trees().find(id)->root().id)))
       return refused("its tree has not ended; cancel that first");
     if (!node->children.empty())
       return refused("purge its children first; `waggle task tree` lists them");
   }
-  if (ended_.is_pinned(id))
+  if (table_.ended().is_pinned(id))
     return refused(
         "a task, a wait or its worker still needs it; let them end, or cancel its dependents");
   const RecordPtr current = ledger_.find(entry.key);
@@ -222,40 +226,22 @@ Outcome TaskService::purge(const Session& session, const Entry& entry, const std
     return refused(fmt::format("its version is {}", version.value()));
 
   std::vector<Change> changes;
-  if (const auto dead = active_.find(id); dead != active_.end()) {
-    if (auto denied = check_owner(session, entry.key, dead->second)) return *std::move(denied);
+  if (const auto dead = table_.active().find(id); dead != table_.active().end()) {
+    if (auto denied = access_.check_owner(session, entry.key, dead->second))
+      return *std::move(denied);
     cancel_one(id, actor_of(session), changes);
     changes.pop_back();  // the cancelled task's record
   }
-  ended_.remove(id);
-  changes.push_back({forget(id).key, ledger_.system_record(std::nullopt, {{kPurged, "true"}})});
+  table_.ended().remove(id);
+  changes.push_back(
+      {retention_.forget(id).key, ledger_.system_record(std::nullopt, {{kPurged, "true"}})});
   ledger_.commit(std::move(changes), author);
   Outcome outcome = ledger_.committed();
-  store_deleted();
-  serve_waiters();  // a dead task may have limited its group
+  retention_.store_deleted();
   return outcome;
 }
 
-std::optional<Outcome> TaskService::check_owner(const Session& session, const Key& named,
-                                                const Task& task, std::string_view verb) const {
-  const std::string key = task_key(task.id).value();
-  if (!session.rights->allows(act_of_write(key), key))
-    return ledger_.refusal(named, Code::kDenied, Reason::kNotAllowed,
-                           "the access rules do not allow cancelling one of its dependents");
-  // A recurring task has no owner. Whoever owns a task also owns its descendants.
-  const auto owns = [&](const auto& one) {
-    return one.by.value() == kCoordinatorName || acts_as_owner(session, one.by);
-  };
-  if (trees_.is_or_descends_from(task, owns) || overrides_owner(session, key)) return std::nullopt;
-  return ledger_.refusal(
-      named, Code::kDenied, Reason::kReserved,
-      fmt::format(
-          "the task '{}' was added by {}; only its creator can {} it, or a command without a "
-          "key, or an agent that an access rule allows to administer it",
-          task.id, is_client_agent(task.by) ? "a command" : task.by.value(), verb));
-}
-
-std::vector<std::string> TaskService::dependents_of(const std::set<std::string>& ids) const {
+std::vector<std::string> TaskCancellation::dependents_of(const std::set<std::string>& ids) const {
   const TaskQueue::Slots& slots = queue_.slots();
   std::set<std::string_view> seen;
   std::vector<const TaskQueue::Slot*> found;
@@ -275,66 +261,61 @@ std::vector<std::string> TaskService::dependents_of(const std::set<std::string>&
 }
 
 // Its cancelled dependencies must have been noted before.
-void TaskService::note_cancelled(const Task& task) {
+void TaskCancellation::note_cancelled(const Task& task) {
   constexpr std::size_t kInheritedMax = 16;
-  EndedTasks::Cancelled noted{task.after, ready_at(step_.now(), stop_millis_left(task))};
+  EndedTasks::Cancelled noted{task.after, ready_at(step_.now(), timers_.stop_millis_left(task))};
   for (const std::string& id : task.after) {
-    const EndedTasks::Cancelled* const earlier = ended_.find_cancelled(id);
+    const EndedTasks::Cancelled* const earlier = table_.ended().find_cancelled(id);
     if (earlier != nullptr && earlier->awaited.size() <= kInheritedMax &&
         claims_.table().find(task_key(id).value()) == nullptr) {
       noted.awaited.insert(earlier->awaited.begin(), earlier->awaited.end());
       noted.stopped_at = std::max(noted.stopped_at, earlier->stopped_at);
-    } else if (!done_.contains(id)) {
+    } else if (!table_.is_done(id)) {
       noted.awaited.insert(id);
     }
   }
   for (const std::string& id : task.after_tree) noted.awaited.insert(join_of(id));
-  ended_.note_cancelled(task.id, std::move(noted));
+  table_.ended().note_cancelled(task.id, std::move(noted));
 }
 
-std::set<std::string> TaskService::with_inherited(std::set<std::string> after) const {
-  for (std::deque<std::string> ids(after.begin(), after.end()); !ids.empty(); ids.pop_front())
-    if (const EndedTasks::Cancelled* const cancelled = ended_.find_cancelled(ids.front()))
-      for (const std::string& id : cancelled->awaited)
-        if (after.insert(id).second) ids.push_back(id);
-  return after;
-}
-
-void TaskService::delay_clean_up(const std::string& waiter, std::set<std::string> after) {
-  for (const std::string& id : with_inherited(std::move(after))) {
-    const EndedTasks::Cancelled* const cancelled = ended_.find_cancelled(id);
-    queue_.wait_for_stop(waiter, id, cancelled != nullptr ? cancelled->stopped_at : Instant{0});
-  }
-}
-
-void TaskService::cancel_one(const std::string& id, const AgentId& by,
-                             std::vector<Change>& changes) {
-  const auto found = active_.find(id);
+void TaskCancellation::cancel_one(const std::string& id, const AgentId& by,
+                                  std::vector<Change>& changes) {
+  Task& task = table_.active().at(id);
   const std::string pattern = task_key(id).value();
   const Claim* const claim = claims_.table().find(pattern);
-  const bool awaited = std::ranges::any_of(
-      queue_.slots().at(id).waited_for_by,
-      [this](const std::string& other) { return is_join(other) || active_.contains(other); });
+  const bool awaited =
+      std::ranges::any_of(queue_.slots().at(id).waited_for_by, [this](const std::string& other) {
+        return is_join(other) || table_.active().contains(other);
+      });
   // Neither the next task of its group nor a clean-up may overlap with the cancelled work.
-  const bool keeps_place = claim != nullptr && (!found->second.group.empty() || awaited);
+  const bool keeps_place = claim != nullptr && (!task.group.empty() || awaited);
   if (claim != nullptr) {
-    note_stop(found->second, *claim, "cancelled");
+    attempts_.note_stop(task, *claim, "cancelled");
     changes.push_back(claims_.cancel(*claim, keeps_place));
   } else if (const RecordPtr checkpoint = ledger_.find(claim_key(pattern));
              checkpoint && checkpoint->live()) {
     changes.push_back({claim_key(pattern), ledger_.system_record(std::nullopt, {})});
   }
-  const auto deadline = deadlines_.find(id);
-  const std::optional<Instant> stopped_by =
-      deadline != deadlines_.end()
-          ? std::optional(deadline->second + Millis{limits::kTaskStopMillis})
-          : std::nullopt;
+  const Instant deadline = timers_.deadline_of(id);
   for (const std::string& waiter : std::set(queue_.slots().at(id).waited_for_by))
-    if (queue_.slots().at(waiter).task.always) delay_clean_up(waiter, {id});
-  finish(found, TaskState::kCancelled, by, changes);
+    if (queue_.slots().at(waiter).task.always) table_.delay_clean_up(waiter, {id});
+  attempts_.finish(id, TaskState::kCancelled, by, changes);
   if (!keeps_place) return queue_.finish(id, false);
   await_stop(id);
-  if (stopped_by) set_deadline(id, *stopped_by);
+  if (deadline != Instant::never())
+    timers_.set_deadline(id, deadline + Millis{limits::kTaskStopMillis});
+}
+
+void TaskCancellation::await_stop(const std::string& id) {
+  stopping_.insert(id);
+  table_.pin(id);
+}
+
+void TaskCancellation::on_stopped(const std::string& id) {
+  if (stopping_.erase(id) == 0) return;
+  timers_.set_deadline(id, Instant::never());
+  queue_.finish(id, false);
+  table_.unpin(id);
 }
 
 }  // namespace waggle::coord

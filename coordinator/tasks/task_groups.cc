@@ -1,21 +1,16 @@
-// Keeps the settings and the recent starts of groups. Settings are a record. Starts are side table
-// rows, which share the sync of their grant and are not sent to replicas.
+#include "coordinator/tasks/task_groups.h"
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
-#include <optional>
-#include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
-#include "base/glob.h"
 #include "base/json/document_fields.h"
+#include "base/json/json_document.h"
 #include "base/parse_number.h"
 #include "base/shell_word.h"
 #include "base/text.h"
-#include "coordinator/tasks/task_service.h"
+#include "coordinator/admission/access_control.h"
 #include "features/tasks/limits.h"
 
 namespace waggle::coord {
@@ -29,8 +24,8 @@ std::string starts_row_key(const StartWindows::key_type& window) {
 
 }  // namespace
 
-Outcome TaskService::write_group(const Session& session, const Key& key, std::string_view written,
-                                 const Author& author) {
+Outcome TaskGroups::write(const Session& session, const Key& key, std::string_view written,
+                          const Author& author) {
   const std::string group = key.value().substr(kTaskGroupKeys.size());
   end_pauses();
   const GroupSettings before = queue_.settings_of(group);
@@ -69,13 +64,11 @@ Outcome TaskService::write_group(const Session& session, const Key& key, std::st
         key, Code::kRejected, Reason::kTooMany,
         fmt::format("{} rates have recent starts, which is the limit", limits::kTaskGroups));
   ledger_.commit({set_group(group, *settings, actor_of(session))}, author);
-  Outcome outcome = with_remark(ledger_.committed());
-  serve_waiters();
-  return outcome;
+  return with_remark(ledger_.committed());
 }
 
-std::optional<Outcome> TaskService::check_settings(const std::string& group,
-                                                   const GroupSettings& settings) const {
+std::optional<Outcome> TaskGroups::check_settings(const std::string& group,
+                                                  const GroupSettings& settings) const {
   const Key key = task_group_key(group);
   if (settings == GroupSettings()) return std::nullopt;
   if (queue_.settings().size() >= limits::kTaskGroups && !queue_.settings().contains(group))
@@ -85,8 +78,8 @@ std::optional<Outcome> TaskService::check_settings(const std::string& group,
   return std::nullopt;
 }
 
-Change TaskService::set_group(const std::string& group, const GroupSettings& settings,
-                              const AgentId& by) {
+Change TaskGroups::set_group(const std::string& group, const GroupSettings& settings,
+                             const AgentId& by) {
   apply_settings(group, settings);
   std::optional<Register> value;
   if (settings != GroupSettings())
@@ -94,7 +87,7 @@ Change TaskService::set_group(const std::string& group, const GroupSettings& set
   return {task_group_key(group), ledger_.system_record(std::move(value), {})};
 }
 
-void TaskService::apply_settings(const std::string& group, const GroupSettings& settings) {
+void TaskGroups::apply_settings(const std::string& group, const GroupSettings& settings) {
   const GroupSettings before = queue_.settings_of(group);
   pause_ends_.erase({before.paused_until, group});
   if (settings.paused_until > Instant{0}) pause_ends_.emplace(settings.paused_until, group);
@@ -102,7 +95,7 @@ void TaskService::apply_settings(const std::string& group, const GroupSettings& 
 }
 
 // The queue opens a group by itself. This only keeps the records from listing pauses that are over.
-void TaskService::end_pauses() {
+void TaskGroups::end_pauses() {
   std::vector<std::string> over;
   for (auto at = pause_ends_.begin(); at != pause_ends_.end() && at->first <= step_.now(); ++at)
     over.push_back(at->second);
@@ -114,8 +107,8 @@ void TaskService::end_pauses() {
 }
 
 // A task waits alone if it has no group, or if its group's settings cannot be stored.
-bool TaskService::throttle_group(const std::string& group, std::int64_t millis, const AgentId& by,
-                                 std::vector<Change>& changes) {
+bool TaskGroups::throttle_group(const std::string& group, std::int64_t millis, const AgentId& by,
+                                std::vector<Change>& changes) {
   if (group.empty()) return false;
   GroupSettings settings = queue_.settings_of(group);
   const Instant until = step_.now() + Millis{std::min(millis, limits::kThrottleMillisMax)};
@@ -128,56 +121,7 @@ bool TaskService::throttle_group(const std::string& group, std::int64_t millis, 
   return millis <= limits::kThrottleMillisMax;
 }
 
-bool TaskService::waits_alone(const std::string& id) const {
-  const auto found = active_.find(id);
-  if (found == active_.end()) return false;
-  const Task& task = found->second;
-  return task.state == TaskState::kOpen && task.was_throttled() &&
-         task.retry_wall_millis > step_.wall_millis();
-}
-
-void TaskService::explain_held_back(const WaitingClaim& wanted, ClaimResult& answer) {
-  const Session* const worker = step_.sessions().by_id(wanted.session);
-  const auto is_visible = [&](const std::string& id) {
-    return worker != nullptr && worker->rights->allows(Act::kRead, task_key(id).value());
-  };
-  const QueuedTask* const task = queue_.held_back(wanted, step_.now());
-  if (task == nullptr || !is_visible(task->id)) {
-    const auto alone = std::ranges::find_if(throttled_, [&](const std::string& id) {
-      return waits_alone(id) && glob_match(wanted.wanted.pattern, task_key(id).value()) &&
-             std::ranges::includes(wanted.can, active_.at(id).needs) && is_visible(id);
-    });
-    if (alone == throttled_.end()) {
-      const QueuedTask* const halted = queue_.halted(wanted);
-      if (halted == nullptr || is_in_cancelled_tree(halted->id) || !is_visible(halted->id)) return;
-      const std::string& tree = trees_.find(halted->id)->nearest(&TaskNode::is_over_budget)->id;
-      answer.held_back = true;
-      answer.text =
-          fmt::format("tasks are held back: '{}' has used its budget; see `waggle task budget`",
-                      is_visible(tree) ? tree : halted->id);
-      return;
-    }
-    answer.held_back = true;
-    answer.text =
-        fmt::format("tasks are held back: '{}' is throttled for another {} s", *alone,
-                    (active_.at(*alone).retry_wall_millis - step_.wall_millis() + 999) / 1'000);
-    return;
-  }
-  const TaskQueue::Group& group = queue_.groups().at(task->group);
-  answer.held_back = true;
-  std::string reason = "is paused; see `waggle task resume`";
-  if (group.opens_at != Instant::never()) {
-    reason = group.reached > 0
-                 ? fmt::format("is limited to {}", fmt::join(group.rate_texts(), " and "))
-                 : fmt::format("is {}", group.state(step_.now()));
-    reason += fmt::format("; the next task can start in {} s, for a worker that waits",
-                          ((group.opens_at - step_.now()).count + 999) / 1'000);
-  }
-  answer.text =
-      fmt::format("tasks are held back: the group '{}' {}", printable(task->group), reason);
-}
-
-void TaskService::count_start(const std::string& group) {
+void TaskGroups::count_start(const std::string& group) {
   if (group.empty()) return;
   // The stated rates apply again when the settings are cleared, so they go on counting.
   auto rates = queue_.groups().at(group).rates_in_force();
@@ -195,12 +139,12 @@ void TaskService::count_start(const std::string& group) {
   }
 }
 
-void TaskService::store_starts(const StartWindows::value_type& window) {
+void TaskGroups::store_starts(const StartWindows::value_type& window) {
   tables_.put(AuxTable::kTaskStarts, starts_row_key(window.first),
               window.second.encode(step_.now(), step_.wall_millis()));
 }
 
-void TaskService::forget_old_starts() {
+void TaskGroups::forget_old_starts() {
   const bool has_room = queue_.starts().size() < limits::kTaskGroups / 2;
   std::erase_if(queue_.starts(), [&](const auto& window) {
     const auto& [group, millis] = window.first;
@@ -222,7 +166,7 @@ void TaskService::forget_old_starts() {
   });
 }
 
-void TaskService::restore_groups() {
+void TaskGroups::restore() {
   tables_.restore_bytes(
       AuxTable::kTaskStarts, [this](const std::string& key, const std::string& row) {
         const std::size_t slash = key.find('/');

@@ -7,7 +7,7 @@
 
 #include "base/json/document_fields.h"
 #include "base/text.h"
-#include "coordinator/tasks/task_service.h"
+#include "coordinator/tasks/task_writes.h"
 #include "features/tasks/limits.h"
 #include "protocol/storage/revision_bump.h"
 #include "protocol/values/detached.h"
@@ -24,15 +24,15 @@ std::size_t reserved_bytes(const Task& task) {
 
 }  // namespace
 
-Outcome TaskService::set_step(const Session& session, const Mutation& mutation,
-                              const std::string& id, TaskReport report, const Author& author) {
+Outcome TaskWrites::set_step(const Session& session, const Mutation& mutation,
+                             const std::string& id, TaskReport report, const Author& author) {
   const Key& key = mutation.entries.front().key;
   const bool was_lost =
       mutation.was_lost() && session.rights->covers(Act::kClaim, key.value()) &&
       was_skipped(step_.store(), ledger_.state().row(), mutation.resends->revision);
-  const auto found = active_.find(id);
-  if (found == active_.end())
-    return was_lost && done_.contains(id) ? ledger_.unchanged() : not_open(key, id);
+  const auto found = table_.active().find(id);
+  if (found == table_.active().end())
+    return was_lost && table_.is_done(id) ? ledger_.unchanged() : access_.not_open(key, id);
   const bool by_work = mutation.attempt.task == id;
   const FenceToken token = by_work ? mutation.attempt.token : mutation.fence;
   // Until another attempt starts, one that has ended may still store a result.
@@ -40,9 +40,10 @@ Outcome TaskService::set_step(const Session& session, const Mutation& mutation,
                            !report.started.empty() || (token && !by_work);
   std::optional<Outcome> denied;
   if (!was_lost && needs_claim)
-    denied = check_holder(session, key, id, token);
+    denied = access_.check_holder(session, key, id, token);
   else if (!was_lost)
-    denied = check_worker(session, found->second, mutation.was_lost() ? FenceToken() : token);
+    denied =
+        access_.check_worker(session, found->second, mutation.was_lost() ? FenceToken() : token);
   if (denied) return *std::move(denied);
 
   const RecordPtr record = ledger_.find(key);
@@ -78,7 +79,7 @@ Outcome TaskService::set_step(const Session& session, const Mutation& mutation,
                                        "in a task; store large data under a separate key",
                                        id, after.size()));
   ledger_.capacity().note_task_data();
-  ledger_.commit({task_change(found->second, after)}, author);
+  ledger_.commit({table_.task_change(found->second, after)}, author);
   return ledger_.committed();
 }
 

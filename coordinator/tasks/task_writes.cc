@@ -1,9 +1,10 @@
-// Applies the writes to task keys, which add, report on, change and reopen tasks.
+#include "coordinator/tasks/task_writes.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
+#include <set>
+#include <utility>
 #include <variant>
 
 #include <fmt/format.h>
@@ -13,10 +14,11 @@
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "base/text.h"
+#include "coordinator/admission/access_control.h"
 #include "coordinator/admission/claim_rights.h"
-#include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
+#include "protocol/calls/claim_end.h"
 #include "protocol/sessions/actor.h"
 #include "protocol/values/detached.h"
 #include "resolver/overwrite.h"
@@ -52,11 +54,25 @@ Status check_rate_permission(const Session* session, const Task& task) {
 
 }  // namespace
 
-Outcome TaskService::apply(const Session& session, const Mutation& mutation, const Author& author) {
+Outcome TaskWrites::apply(const Session& session, const Mutation& mutation, const Author& author) {
+  return after_write(dispatch(session, mutation, author));
+}
+
+Outcome TaskWrites::after_write(Outcome outcome) {
+  if (outcome.changed) {
+    retention_.evict_if_full();
+    assignment_.serve_waiters();
+  }
+  return outcome;
+}
+
+Outcome TaskWrites::dispatch(const Session& session, const Mutation& mutation,
+                             const Author& author) {
   const Entry& entry = mutation.entries.front();
   const std::string id(task_id_of(entry.key.value()));
-  if (is_purge(entry.op)) return purge(session, entry, id, author);
-  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(session, entry, id, author);
+  if (is_purge(entry.op)) return cancellation_.purge(session, entry, id, author);
+  if (std::holds_alternative<DeleteOp>(entry.op))
+    return cancellation_.cancel(session, entry, id, author);
   const auto* put = std::get_if<PutOp>(&entry.op);
   if (put == nullptr || put->type != ValueType::kRegister)
     return ledger_.refusal(
@@ -68,7 +84,7 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
                                        "store large data under a separate key",
                                        size, limits::kTaskBytes));
   if (entry.key.value().starts_with(kTaskGroupKeys))
-    return write_group(session, entry.key, put->bytes, author);
+    return groups_.write(session, entry.key, put->bytes, author);
   const Result<Json::Object> document = document_object("task", put->bytes);
   if (document && document->contains("state"))
     return apply_report(session, mutation, id, read_task_report(*document), author);
@@ -83,13 +99,20 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
   return add(&session, entry, std::move(task), mutation.work_token(), &author);
 }
 
-Outcome TaskService::add_scheduled(Task task) {
+Outcome TaskWrites::add_scheduled(Task task) {
   const Entry entry{task_key(task.id), {}, PutOp{}, {}};
-  return add(nullptr, entry, std::move(task), {}, nullptr);
+  return after_write(add(nullptr, entry, std::move(task), {}, nullptr));
 }
 
-Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task> read,
-                         FenceToken fence, const Author* author) {
+std::vector<std::string> TaskWrites::cancel_scheduled(std::vector<std::string> ids,
+                                                      const AgentId& by) {
+  ids = cancellation_.cancel_waiting(std::move(ids), by);
+  if (!ids.empty()) assignment_.serve_waiters();  // they may have limited their group
+  return ids;
+}
+
+Outcome TaskWrites::add(const Session* session, const Entry& entry, Result<Task> read,
+                        FenceToken fence, const Author* author) {
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
@@ -105,19 +128,21 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
     return outcome;
   }
   if (const std::size_t limit = step_.options().tasks_max;
-      active_.size() >= limit && (active_.size() >= limit + limit / 4 || session == nullptr ||
-                                  !works_on_task(*session, claims_.table(), fence))) {
+      table_.active().size() >= limit &&
+      (table_.active().size() >= limit + limit / 4 || session == nullptr ||
+       !works_on_task(*session, claims_.table(), fence))) {
     if (session != nullptr) note_lack_of_room(ledger_.capacity(), *session, claims_.table(), fence);
     return refused(Code::kRejected, Reason::kTooMany,
                    fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
                                "until some are done, or cancel some",
-                               active_.size()));
+                               table_.active().size()));
   }
   if (const Status room = queue_.room_for_group(read->group, read->rate); !room)
     return refused(Code::kRejected, Reason::kTooMany, room.error().text);
   for (const std::string& other : read->after) {
-    if (done_.contains(other) && !read->after_tree.contains(other)) continue;
-    if ((active_.contains(other) || done_.contains(other)) && !is_in_cancelled_tree(other))
+    if (table_.is_done(other) && !read->after_tree.contains(other)) continue;
+    if ((table_.active().contains(other) || table_.is_done(other)) &&
+        !table_.is_in_cancelled_tree(other))
       continue;
     const RecordPtr record = ledger_.find(task_key(other));
     const bool exists = record && record->live();
@@ -126,7 +151,7 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
                    fmt::format("task: \"after\": '{}' is {}, so this task could never start", other,
                                exists ? "cancelled" : "not a task in this swarm"));
   }
-  follow_wall_clock();
+  timers_.follow_wall_clock();
   Task task = *std::move(read);
   // The task that stated the rate may end before this one starts.
   if (const auto group = queue_.groups().find(task.group);
@@ -151,18 +176,16 @@ Outcome TaskService::add(const Session* session, const Entry& entry, Result<Task
   else
     ledger_.commit({added});
   step_.count("tasks_added");
-  by_age_.emplace(task.added, task.id);
-  join_tree(task);
-  enqueue(task, ready_at(step_.now(), delay));
-  remember(std::move(task));
-  Outcome outcome = ledger_.committed();
-  serve_waiters();
-  return outcome;
+  table_.note_kept(task);
+  table_.join_tree(task);
+  table_.enqueue(task, ready_at(step_.now(), delay));
+  timers_.await_expiry(table_.remember(std::move(task)));
+  return ledger_.committed();
 }
 
-Outcome TaskService::apply_report(const Session& session, const Mutation& mutation,
-                                  const std::string& id, Result<TaskReport> report,
-                                  const Author& author) {
+Outcome TaskWrites::apply_report(const Session& session, const Mutation& mutation,
+                                 const std::string& id, Result<TaskReport> report,
+                                 const Author& author) {
   const Entry& entry = mutation.entries.front();
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
@@ -177,22 +200,23 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   if (std::optional<Outcome> denied =
           rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
     return *std::move(denied);
-  const auto found = active_.find(id);
+  const auto found = table_.active().find(id);
   const Claim* held = claims_.table().find(entry.key.value());
-  if (found == active_.end()) {
+  if (found == table_.active().end()) {
     // The report on a cancelled task shows that its worker has stopped.
     if (held != nullptr && held->stopping && held->token == mutation.fence &&
         (report->kind == kDone || report->kind == kFailed) &&
         (session.who == nullptr || may_use_token(session, *held))) {
       claims_.end_stopped(Claim(*held));
-      serve_waiters();
+      assignment_.serve_waiters();
     }
-    return not_open(entry.key, id);
+    return access_.not_open(entry.key, id);
   }
   Task& task = found->second;
   if (report->kind == kReopen) return reopen(task, entry, author);
   if (report->kind == kChange) return change(session, task, *report, author);
-  if (auto denied = check_holder(session, entry.key, id, mutation.fence)) return *std::move(denied);
+  if (auto denied = access_.check_holder(session, entry.key, id, mutation.fence))
+    return *std::move(denied);
   const Claim claim = *held;
   std::vector<Change> changes;
   std::expected<Permit, WriteRefusal> permit;
@@ -203,7 +227,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
       return refused(permit.error().code, permit.error().reason,
                      permit.error().text + (is_final(entry) ? "" : "; you still hold the task"));
     if (!report->writes.empty()) ledger_.capacity().note_task_data();
-    const TaskFailure attempt = attempt_of(claim, actor_of(session));
+    const TaskFailure attempt = attempts_.attempt_of(claim, actor_of(session));
     Metadata metadata{{"task", id}, {"done_by", attempt.by.value()}};
     // A client chooses its own label, so the label cannot identify a quota.
     if (attempt.by != actor_name(author.agent))
@@ -211,21 +235,18 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     for (const ProposedWrite& write : report->writes)
       changes.push_back(
           {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
-    complete(found, attempt, std::move(report->result), changes);
+    attempts_.complete(task, attempt, std::move(report->result), changes);
     changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
   } else {
-    report_failure(session, claim, *std::move(report), changes);
+    attempts_.report_failure(session, claim, *std::move(report), changes);
   }
   ledger_.commit(std::move(changes), author, *permit);
   claims_.note_returned(claim);
   claims_.drop(claim);
-  Outcome outcome = ledger_.committed();
-  if (ended_.bytes() > ended_bytes_max()) evict_ended();
-  serve_waiters();
-  return outcome;
+  return ledger_.committed();
 }
 
-void TaskService::on_refused(const Session& session, const Mutation& mutation, Outcome& refusal) {
+void TaskWrites::on_refused(const Session& session, const Mutation& mutation, Outcome& refusal) {
   const Entry& entry = mutation.entries.front();
   if (!is_final(entry) || !is_report_or_charge(task_write_of(entry)) || !mutation.fence ||
       mutation.resends || !session.rights->allows(Act::kWrite, entry.key.value()))
@@ -233,74 +254,29 @@ void TaskService::on_refused(const Session& session, const Mutation& mutation, O
   const std::string id(task_id_of(entry.key.value()));
   const Claim* const held = claims_.table().find(entry.key.value());
   if (held == nullptr || held->token != mutation.fence || held->stopping) {
-    const std::optional<Task> task = find(id);
+    const std::optional<Task> task = table_.find(id);
     refusal.attempt_end = task ? end_of_attempt(*task, mutation.fence) : AttemptEnd::kLost;
     return;
   }
   if (member_text(std::get<PutOp>(entry.op).bytes, "state") != R"("done")" || !step_.may_delete() ||
-      check_holder(session, entry.key, id, mutation.fence))
+      access_.check_holder(session, entry.key, id, mutation.fence))
     return;
   TaskReport report;
   report.why = "its result was refused: " + beginning_of(refusal.text, limits::kTaskWhyBytes / 2);
   report.retry = refusal.reason != Reason::kTooLarge;  // it would be as large again
   const Claim claim = *held;
   std::vector<Change> changes;
-  report_failure(session, claim, std::move(report), changes);
+  attempts_.report_failure(session, claim, std::move(report), changes);
   ledger_.commit(std::move(changes));
   claims_.note_returned(claim);
   claims_.drop(claim);
   refusal.attempt_end = AttemptEnd::kFailed;
   refusal.revision = ledger_.head();
-  serve_waiters();
-}
-
-std::optional<Outcome> TaskService::check_holder(const Session& session, const Key& named,
-                                                 const std::string& id, FenceToken token) const {
-  const auto denied = [&](Reason reason, std::string text) {
-    return ledger_.refusal(named, Code::kDenied, reason, std::move(text));
-  };
-  if (!active_.contains(id)) return not_open(named, id);
-  const Claim* const held = claims_.table().find(task_key(id).value());
-  if (held == nullptr)
-    return denied(Reason::kStaleToken,
-                  fmt::format("the claim on task '{}' has ended, or was never granted", id));
-  if (held->token != token)
-    return denied(
-        token && claims_.table().of_token(token) == nullptr ? Reason::kStaleToken
-                                                            : Reason::kClaimed,
-        fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
-                    id, token.value()));
-  // Without a key, a worker may pass its token to a process with any name.
-  if (session.who != nullptr && !may_use_token(session, *held))
-    return denied(
-        Reason::kClaimed,
-        fmt::format("the task '{}' is held by another agent; only its holder can report on it",
-                    id));
-  return std::nullopt;
-}
-
-void TaskService::complete(TaskMap::iterator found, const TaskFailure& attempt,
-                           std::optional<Json> result, std::vector<Change>& changes) {
-  const std::string id = found->first;
-  Task& task = found->second;
-  task.reported_under = attempt.token;
-  task.started_wall_millis = attempt.started_wall_millis;
-  task.result = std::move(result);
-  task.retry_wall_millis = task.retry_after_millis = 0;
-  finish(found, TaskState::kDone, attempt.by, changes);
-  queue_.finish(id, true);
-}
-
-void TaskService::report_failure(const Session& session, const Claim& claim, TaskReport report,
-                                 std::vector<Change>& changes) {
-  Task& task = active_.find(task_id_of(claim.pattern))->second;
-  task.reported_under = claim.token;
-  fail_attempt(task, attempt_of(claim, actor_of(session)), std::move(report), changes);
-  changes.push_back(claims_.ended_record(claim, "the attempt failed"));
+  assignment_.serve_waiters();
 }
 
 // A task stored by an older version may exceed today's size limit.
-std::optional<Outcome> TaskService::check_result(const Key& key, const TaskReport& report) const {
+std::optional<Outcome> TaskWrites::check_result(const Key& key, const TaskReport& report) const {
   const RecordPtr record = ledger_.find(key);
   const std::size_t current =
       record && record->live()
@@ -316,8 +292,8 @@ std::optional<Outcome> TaskService::check_result(const Key& key, const TaskRepor
                                      current));
 }
 
-Outcome TaskService::reopen(Task& task, const Entry& entry, const Author& author) {
-  follow_wall_clock();
+Outcome TaskWrites::reopen(Task& task, const Entry& entry, const Author& author) {
+  timers_.follow_wall_clock();
   const TaskQueue::Slot& slot = queue_.slots().at(task.id);
   const bool in_backoff = !slot.held && slot.not_before > step_.now() && !task.failures.empty() &&
                           task.not_before_wall_millis <= step_.wall_millis();
@@ -330,22 +306,17 @@ Outcome TaskService::reopen(Task& task, const Entry& entry, const Author& author
                                        queue_.settings_of(task.group).paused_until > step_.now()
                                            ? "`waggle task resume` ends its group's wait"
                                            : "`waggle task change` sets a start time"));
-  task.state = TaskState::kOpen;
-  task.attempts = 0;
-  expiries_.erase({std::exchange(task.expires_wall_millis, 0), task.id});
-  task.ended_wall_millis = 0;
-  task.ended_by = {};
-  queue_.give_back(task.id, Instant{0});
-  --dead_count_;
-  step_.count("tasks_reopened");
+  table_.mark_open(task);
+  timers_.cancel_expiry(task);
+  task.expires_wall_millis = 0;
   return commit_change(task, end_backoff(task), author);
 }
 
-Outcome TaskService::change(const Session& session, Task& task, const TaskReport& wanted,
-                            const Author& author) {
+Outcome TaskWrites::change(const Session& session, Task& task, const TaskReport& wanted,
+                           const Author& author) {
   const Key key = task_key(task.id);
-  if (auto denied = check_owner(session, key, task, "change")) return *std::move(denied);
-  follow_wall_clock();
+  if (auto denied = access_.check_owner(session, key, task, "change")) return *std::move(denied);
+  timers_.follow_wall_clock();
   const TaskQueue::Slot& slot = queue_.slots().at(task.id);
   if (slot.held)
     return ledger_.refusal(key, Code::kConflict, Reason::kNone,
@@ -360,7 +331,7 @@ Outcome TaskService::change(const Session& session, Task& task, const TaskReport
   return commit_change(task, end_backoff(task), author);
 }
 
-Instant TaskService::end_backoff(Task& task) const {
+Instant TaskWrites::end_backoff(Task& task) const {
   // An attempt that missed its deadline may still be running.
   task.retry_after_millis =
       std::max<std::int64_t>((queue_.slots().at(task.id).stopped_at - step_.now()).count, 0);
@@ -370,22 +341,10 @@ Instant TaskService::end_backoff(Task& task) const {
   return ready_at(step_.now(), delay);
 }
 
-Outcome TaskService::commit_change(const Task& task, Instant not_before, const Author& author) {
-  ledger_.commit({task_change(task)}, author);
+Outcome TaskWrites::commit_change(const Task& task, Instant not_before, const Author& author) {
+  ledger_.commit({table_.task_change(task)}, author);
   queue_.change(task.id, task.priority, not_before);
-  Outcome outcome = ledger_.committed();
-  serve_waiters();
-  return outcome;
-}
-
-Outcome TaskService::not_open(const Key& key, const std::string& id) const {
-  const std::optional<Task> task = find(id);
-  if (!task)
-    return ledger_.refusal(key, Code::kRejected, Reason::kInvalid,
-                           fmt::format("there is no task '{}'", id));
-  return ledger_.refusal(key, Code::kDenied, Reason::kClosed,
-                         fmt::format("the task '{}' is already {}", id,
-                                     task->tree_cancelled ? "cancelled" : to_text(task->state)));
+  return ledger_.committed();
 }
 
 }  // namespace waggle::coord
