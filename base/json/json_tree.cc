@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <cstring>
+#include <optional>
 #include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -19,17 +22,31 @@ namespace {
 // The forms of dump(), canonical() and to_json().
 enum class JsonForm : std::uint8_t { kLine, kCanonical, kCanonicalUnchecked };
 
+// Whether the next eight bytes are printable ASCII other than a quote and a backslash.
+bool is_plain_block(const char* bytes) {
+  constexpr std::uint64_t kOnes = 0x0101010101010101;
+  std::uint64_t block = 0;
+  std::memcpy(&block, bytes, sizeof block);
+  // Each term sets the high bit of some byte if the block has an unwanted one.
+  const std::uint64_t unwanted = block | (block + kOnes) | (block - kOnes * ' ') |
+                                 ((block ^ kOnes * '"') - kOnes) | ((block ^ kOnes * '\\') - kOnes);
+  return (unwanted & kOnes * 0x80) == 0;
+}
+
 // A terminal obeys DEL, so a line for people escapes it; the canonical text has it as it is.
 void write_json_text(std::string& out, std::string_view text, JsonForm form) {
   out += '"';
   const bool canonical = form != JsonForm::kLine;
-  const bool whole = form == JsonForm::kCanonicalUnchecked || is_utf8(text);
+  std::optional<bool> checked;
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   for (std::size_t i = 0; i < text.size(); ++i) {
     const std::size_t start = i;
+    while (i + 8 <= text.size() && is_plain_block(text.data() + i)) i += 8;
     while (i < text.size() && is_plain(text[i])) ++i;
     out.append(text.data() + start, i - start);
     if (i == text.size()) break;
+    if (!checked) checked = form == JsonForm::kCanonicalUnchecked || is_utf8(text);
+    const bool whole = *checked;
     // U+0080 to U+009F are control characters to a terminal.
     const bool c1 =
         whole && !canonical && text[i] == '\xc2' && static_cast<unsigned char>(text[i + 1]) < 0xa0;
@@ -243,6 +260,24 @@ void ObjectWriter::add_json(std::string_view name, std::string_view json) {
   if (text_.size() > 1) text_ += ',';
   text_ += '"';
   text_.append(name).append("\":").append(json);
+}
+
+LineWriter& LineWriter::set(std::string_view name, const Json& value) {
+  write_name(name);
+  write_json(out_, value, JsonForm::kLine);
+  return *this;
+}
+
+LineWriter& LineWriter::set_text(std::string_view name, std::string_view text) {
+  write_name(name);
+  write_json_text(out_, text, JsonForm::kLine);
+  return *this;
+}
+
+void LineWriter::write_name(std::string_view name) {
+  out_ += std::exchange(separator_, ',');
+  out_ += '"';
+  out_.append(name).append("\":");
 }
 
 std::size_t nesting_of(const Json& json) {

@@ -18,7 +18,7 @@ namespace waggle::cli {
 namespace {
 
 // Version, value, writer and time of a live record.
-void add_record(Json& out, const Record& record) {
+void add_record(auto& out, const Record& record) {
   if (record.ephemeral) out.set("ephemeral", true);
   out.set("version", record.version.value());
   add_value(out, *record.value);
@@ -28,6 +28,18 @@ void add_record(Json& out, const Record& record) {
   Json metadata{Json::Object{}};
   for (const auto& [name, text] : record.metadata) metadata.set(name, text);
   out.set("metadata", std::move(metadata));
+}
+
+void add_change_members(auto& out, const Change& change) {
+  out.set("key", change.key.value());
+  if (change.record->live()) {
+    add_record(out, *change.record);
+  } else {
+    if (change.record->ephemeral) out.set("ephemeral", true);
+    out.set("version", change.record->version.value()).set("deleted", true);
+    if (!change.record->writer.agent.empty())
+      out.set("writer", shown_name(change.record->writer.agent));
+  }
 }
 
 Json::Array fields_json(const Record& record, const std::vector<std::string>& path) {
@@ -73,16 +85,21 @@ Json record_json(const Change& read, const std::vector<std::string>& path) {
 
 Json change_json(const Change& change) {
   Json out;
-  out.set("key", change.key.value());
-  if (change.record->live()) {
-    add_record(out, *change.record);
-  } else {
-    if (change.record->ephemeral) out.set("ephemeral", true);
-    out.set("version", change.record->version.value()).set("deleted", true);
-    if (!change.record->writer.agent.empty())
-      out.set("writer", shown_name(change.record->writer.agent));
-  }
+  add_change_members(out, change);
   return out;
+}
+
+void add_change(LineWriter& out, const Change& change) {
+  add_change_members(out, change);
+}
+
+void append_changes(std::string& items, std::span<const Change> changes) {
+  for (const Change& change : changes) {
+    if (!items.empty()) items += ',';
+    LineWriter item(items);
+    add_change(item, change);
+    item.finish();
+  }
 }
 
 std::string text_of(ConflictId id) {

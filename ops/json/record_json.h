@@ -8,6 +8,8 @@
 //
 // What stands behind `type` is in ops/json/value_json.h.
 
+#include <span>
+
 #include "base/json/json_document.h"
 #include "client/request_client.h"
 #include "features/claims/claim_line.h"
@@ -28,6 +30,9 @@ inline constexpr int kContract = 1;
 [[nodiscard]] Json record_json(const Change& read, const std::vector<std::string>& path);
 // As changed: with "deleted":true instead of a value for a tombstone.
 [[nodiscard]] Json change_json(const Change& change);
+// These two write the same as text, which is several times faster. `items` is the inside of a list.
+void add_change(LineWriter& out, const Change& change);
+void append_changes(std::string& items, std::span<const Change> changes);
 // "C12"
 [[nodiscard]] std::string text_of(ConflictId id);
 // Adds code, level, revision and, where there are any, reason, conflict and the record that stands.

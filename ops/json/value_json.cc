@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::size_t kFieldPreviewBytes = 200;
 
-void add_bytes(Json& out, const std::string& bytes) {
+void add_bytes(auto& out, const std::string& bytes) {
   if (is_utf8(bytes)) {
     out.set("value", bytes);
   } else {
@@ -28,7 +28,7 @@ void add_bytes(Json& out, const std::string& bytes) {
   }
 }
 
-void add_register(Json& out, const Register& value) {
+void add_register(auto& out, const Register& value) {
   switch (value.content) {
     case ContentType::kText:
       return add_bytes(out, value.bytes);
@@ -56,7 +56,7 @@ void add_register(Json& out, const Register& value) {
   }
 }
 
-void add_scalar(Json& out, const Scalar& scalar) {
+void add_scalar(auto& out, const Scalar& scalar) {
   out.set("kind", kind_of(scalar));
   std::visit(Overload{[&](const std::string& bytes) { add_bytes(out, bytes); },
                       [&](const auto number) { out.set("value", number); }},
@@ -64,7 +64,7 @@ void add_scalar(Json& out, const Scalar& scalar) {
 }
 
 // Many JSON parsers round a fraction, so it is repeated as text.
-void add_total(Json& out, Amount total) {
+void add_total(auto& out, Amount total) {
   out.set("value", amount_json(total));
   if (!total.is_whole()) out.set("decimal", to_text(total));
 }
@@ -95,8 +95,9 @@ Json list_json(const std::vector<std::string>& elements) {
   return list;
 }
 
+template <typename Out>
 struct AddValue {
-  Json& out;
+  Out& out;
 
   void operator()(const Register& value) const { add_register(out, value); }
   void operator()(const Counter& value) const { add_total(out, value.total); }
@@ -211,6 +212,11 @@ Json field_json(const FieldId& id, const Field& field) {
 }
 
 void add_value(Json& out, const Value& value) {
+  out.set("type", type_word(value));
+  std::visit(AddValue{out}, value);
+}
+
+void add_value(LineWriter& out, const Value& value) {
   out.set("type", type_word(value));
   std::visit(AddValue{out}, value);
 }

@@ -22,6 +22,7 @@
 #include <string_view>
 
 #include "base/json/json_document.h"
+#include "base/json/object_writer.h"
 #include "crdt/value.h"
 
 namespace waggle::cli {
@@ -30,6 +31,7 @@ namespace waggle::cli {
 [[nodiscard]] Json field_json(const FieldId& id, const Field& field);
 // Adds "type" and what belongs to it.
 void add_value(Json& out, const Value& value);
+void add_value(LineWriter& out, const Value& value);
 // The same as an object of its own.
 [[nodiscard]] Json value_json(const Value& value);
 

@@ -26,12 +26,9 @@ constexpr Millis kTakeoverPatience{60'000};
 constexpr std::size_t kViewDigits = 16;
 
 // JSON escapes line breaks, so no key or value can forge an event.
-std::string format_event(std::string_view name, const Json& data) {
-  return fmt::format("event: {}\ndata: {}\n\n", name, data.dump());
-}
-
 std::string error_event(const Error& error) {
-  return format_event("error", Json::object({{"code", to_text(error.code)}, {"text", error.text}}));
+  const Json data = Json::object({{"code", to_text(error.code)}, {"text", error.text}});
+  return fmt::format("event: error\ndata: {}\n\n", data.dump());
 }
 
 // An event id is a cursor. Unless the reader could always read every key, ".VIEW" follows, so that
@@ -187,18 +184,19 @@ class ChangeStream {
   }
 
   // With the edits of a text in place of its value, if the reader can apply them.
-  [[nodiscard]] Json describe(const Change& change) const {
+  void describe(LineWriter& out, const Change& change) const {
     const Text* const text =
         change.record->live() ? std::get_if<Text>(&*change.record->value) : nullptr;
     if (!sends_edits_ || text == nullptr || !held_ || !text->sequence.reaches(*held_))
-      return change_json(change);
+      return add_change(out, change);
     auto bare = std::make_shared<Record>(*change.record);
     bare->value = Text();
-    Json out = change_json({change.key, std::move(bare)});
-    out.erase("value");
+    const Json fields = change_json({change.key, std::move(bare)});
+    for (const auto& [name, value] : fields.members())
+      if (name != "value") out.set(name, value);
     const TextSteps changed = text->sequence.steps_since(*held_, outbox_);
     if (changed.own_through) out.set("own_through", changed.own_through.value());
-    return out.set("edits", steps_json(changed));
+    out.set("edits", steps_json(changed));
   }
 
   std::string advance(const ChangeWatch::Changes& pulled) {
@@ -221,16 +219,18 @@ class ChangeStream {
     for (std::size_t i = 0; i < chunk.changes.size(); ++i) {
       Revision version = chunk.changes[i].record->version;
       const bool last = i + 1 == chunk.changes.size();
-      Json change = describe(chunk.changes[i]);
-      if (last && chunk.complete) {
-        change.set("consistent", true);
-        version = std::max(version, std::exchange(base_, {}));
-      }
+      const bool consistent = last && chunk.complete;
+      if (consistent) version = std::max(version, std::exchange(base_, {}));
       // Only a commit's last change has an id, so that a resumed stream never skips part of one.
-      if (last || chunk.changes[i + 1].record->version != version)
-        events += event_at({chunk.epoch, version}, "change", std::move(change));
-      else
-        events += format_event("change", change);
+      const bool has_id = last || chunk.changes[i + 1].record->version != version;
+      const std::string cursor = has_id ? cursor_text({chunk.epoch, version}) : "";
+      events += has_id ? event_head("change", cursor) : "event: change\ndata: ";
+      LineWriter data(events);
+      describe(data, chunk.changes[i]);
+      if (consistent) data.set("consistent", true);
+      if (has_id) data.set("cursor", cursor);
+      data.finish();
+      events += "\n\n";
     }
     reader_.cursor = {chunk.epoch, chunk.to};
     // In a poll for other readers, a base would hide that their deletions were compacted away.
@@ -253,13 +253,21 @@ class ChangeStream {
     return event_at(reader_.cursor, "reset", Json::object({{"text", reason}}));
   }
 
-  [[nodiscard]] std::string event_at(const Cursor& cursor, std::string_view name,
-                                     Json data = {}) const {
-    std::string id = backlog_cursor(cursor, cursor.revision ? base_ : Revision());
-    data.set("cursor", id);
+  [[nodiscard]] std::string cursor_text(const Cursor& cursor) const {
+    return backlog_cursor(cursor, cursor.revision ? base_ : Revision());
+  }
+
+  // What precedes the event's data.
+  [[nodiscard]] std::string event_head(std::string_view name, std::string id) const {
     if (reader_.view != 0 || had_other_view_)
       id += fmt::format(".{:0{}x}", reader_.view, kViewDigits);
-    return fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data.dump());
+    return fmt::format("event: {}\nid: {}\ndata: ", name, id);
+  }
+
+  [[nodiscard]] std::string event_at(const Cursor& cursor, std::string_view name,
+                                     Json data = {}) const {
+    const std::string id = cursor_text(cursor);
+    return event_head(name, id) + data.set("cursor", id).dump() + "\n\n";
   }
 
   const Caller caller_;

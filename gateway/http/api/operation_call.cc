@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
+#include "ops/json/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/rounds/round_time.h"
@@ -77,8 +78,19 @@ Response run_request(const Caller& caller, const Request& request, StableWriter*
 }  // namespace
 
 Response call_operation(const Caller& caller, const Operation& operation, Json arguments) {
-  const Result<Request> request = make_request(operation, std::move(arguments));
-  return request ? run_request(caller, *request) : error_response(request.error());
+  Result<Request> request = make_request(operation, std::move(arguments));
+  if (!request) return error_response(request.error());
+  std::string items;
+  if (operation.paging == Paging::kChanges)
+    request->take_records = [&items](std::span<const Change> changes) {
+      append_changes(items, changes);
+      return true;
+    };
+  Response response = run_request(caller, *request);
+  // The reply ends with its list of changes, which is empty.
+  if (response.status == 200 && !items.empty())
+    response.body.insert(response.body.rfind(']'), items);
+  return response;
 }
 
 Response call_operation_once(const Caller& caller, const Operation& operation, Json arguments,
