@@ -158,6 +158,11 @@ class RequestClient {
   [[nodiscard]] Result<Delta> delta(const Cursor& since, const std::string& prefix,
                                     bool or_snapshot, std::int64_t timeout_millis,
                                     std::optional<Revision> page = {}, Revision backlog = {});
+  // Passes such pages to `take` until the last one, or until it returns false. The coordinator
+  // prepares the next page meanwhile. With `rest` as `backlog`, a later call continues.
+  [[nodiscard]] Status each_delta_page(Cursor since, const std::string& prefix, bool or_snapshot,
+                                       std::int64_t timeout_millis, Revision backlog,
+                                       const std::function<bool(Delta)>& take);
   // EPOCH@REV, a short prefix of the epoch, @REV or REV of the present epoch.
   // A cursor that `resumes` a copy gets an unknown epoch if it predates the access rules.
   [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text, bool resumes = false) const;
@@ -169,7 +174,9 @@ class RequestClient {
 
  private:
   struct Parts;
+  struct DeltaPull;
   explicit RequestClient(std::unique_ptr<Parts> parts);
+  [[nodiscard]] Result<Delta> pull_delta(DeltaPull& pull, const Cursor& since, Revision base);
   // Uploads the large values that the entries put, and leaves their stubs.
   [[nodiscard]] Status store_large_values(std::vector<Entry>& entries, std::int64_t timeout_millis);
   std::unique_ptr<Parts> parts_;

@@ -1,7 +1,11 @@
 // RequestClient: deltas and cursors.
 
 #include <algorithm>
-#include <map>
+#include <memory>
+#include <ranges>
+#include <string_view>
+#include <tuple>
+#include <unordered_set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -17,6 +21,15 @@ namespace waggle {
 namespace {
 
 constexpr std::size_t kDeltaPageBytes = std::size_t{2} << 20;
+constexpr std::size_t kOneChunk = 1;  // as the size of a page
+
+// Of the changes to one key, keeps the last.
+void keep_latest(std::vector<Change>& changes) {
+  std::unordered_set<std::string_view> seen;
+  for (Change& change : changes | std::views::reverse)
+    if (!seen.insert(change.key.value()).second) change.record = nullptr;
+  std::erase_if(changes, [](const Change& change) { return !change.record; });
+}
 
 bool is_hex(std::string_view text) {
   return std::ranges::all_of(
@@ -47,9 +60,39 @@ Revision backlog_base(std::string_view cursor) {
   return Revision(base <= limits::kNumberMax ? base.value_or(0) : 0);
 }
 
+struct RequestClient::DeltaPull {
+  const std::string& prefix;
+  bool or_snapshot;
+  std::int64_t timeout_millis;
+  std::size_t page_bytes;
+  std::shared_ptr<Conversation::Ahead> next{};  // asks for the chunk after the last one
+};
+
 Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std::string& prefix,
                                                   bool or_snapshot, std::int64_t timeout_millis,
                                                   std::optional<Revision> page, Revision backlog) {
+  DeltaPull pull{prefix, or_snapshot, timeout_millis, page ? kDeltaPageBytes : SIZE_MAX};
+  return pull_delta(pull, since, std::max(page.value_or(Revision()), backlog));
+}
+
+Status RequestClient::each_delta_page(Cursor since, const std::string& prefix, bool or_snapshot,
+                                      std::int64_t timeout_millis, Revision backlog,
+                                      const std::function<bool(Delta)>& take) {
+  DeltaPull pull{prefix, or_snapshot, timeout_millis, kOneChunk};
+  while (true) {
+    Result<Delta> page = pull_delta(pull, since, backlog);
+    if (!page) return to_status(page);
+    since = page->to;
+    backlog = page->rest.value_or(Revision());
+    if (!take(*std::move(page)) || !backlog) return {};
+    parts_->talk.note_page();
+  }
+}
+
+Result<RequestClient::Delta> RequestClient::pull_delta(DeltaPull& pull, const Cursor& since,
+                                                       Revision base) {
+  const std::string& prefix = pull.prefix;
+  const std::int64_t timeout_millis = pull.timeout_millis;
   if (prefix.size() > limits::kKeyBytes || !is_utf8(prefix))
     return failed(Code::kRejected,
                   fmt::format("the prefix: expected at most {} bytes of UTF-8", limits::kKeyBytes));
@@ -66,33 +109,41 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   // From nothing is a snapshot too: deletions before it mean nothing to its reader.
   bool snapshot = !since.revision;
   Cursor at = snapshot ? Cursor{p.talk.welcome().epoch, {}} : since;
-  Revision base = snapshot ? p.talk.welcome().head : std::max(page.value_or(Revision()), backlog);
+  if (snapshot) base = p.talk.welcome().head;
   const bool continues = !snapshot && base;
   std::size_t pulled = 0;
-  std::map<Key, RecordPtr> latest;
-  while (true) {
+  std::vector<Change>& changes = delta.changes;
+  Revision first_head;  // a key comes twice only if it has changed since
+  const auto next_request = [&] {
     DeltaRequest request;
+    request.session = p.talk.session();
     request.request = p.random.id<RequestId>();
     request.cursor = at;
     request.base = base;
     request.prefix = prefix;
-    const auto answer = p.exchange<DeltaChunk>(request, deadline, "the delta request");
+    return request;
+  };
+  while (true) {
+    const auto ahead = std::exchange(pull.next, nullptr);
+    auto answer =
+        p.exchange<DeltaChunk>(ahead ? get_as<DeltaRequest>(ahead->request) : next_request(),
+                               deadline, "the delta request", false, ahead.get());
     if (!answer) return std::unexpected(answer.error());
     if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
-    if (!latest.empty()) p.talk.note_page();
-    const DeltaChunk& chunk = *answer;
+    if (!changes.empty()) p.talk.note_page();
+    DeltaChunk& chunk = *answer;
     const bool moved_on = at.revision && (chunk.epoch != at.epoch || base > chunk.head) &&
-                          (continues || !latest.empty());
+                          (continues || !changes.empty());
     // New rules end the session, so the request has brought a new welcome.
     const bool new_rules = std::exchange(rules, current_rules()) != current_rules();
     if (chunk.reset || moved_on || new_rules) {
-      latest.clear();
+      changes.clear();
       delta.text = new_rules ? "the access rules changed" : chunk.text;
       if (moved_on && !new_rules) delta.text = "the cursor is within a backlog of another history";
       if (!new_rules && chunk.reset && at.epoch != chunk.epoch &&
           bind_to_rules(at, p.talk.welcome()) != at)
         delta.text += ", or the access rules changed";
-      if (!or_snapshot && !snapshot) {
+      if (!pull.or_snapshot && !snapshot) {
         delta.reset = true;
         delta.to = {chunk.epoch, chunk.head};
         return delta;
@@ -103,37 +154,38 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
       continue;
     }
     if (snapshot && !at.revision) base = chunk.head;  // the welcome may be much older
-    for (const Change& change : chunk.changes) {
+    if (changes.empty()) first_head = chunk.head;
+    for (Change& change : chunk.changes) {
       // A client holds nothing, and said so.
       if (change.delta)
         return failed(Code::kInternal,
                       fmt::format("the coordinator sent a delta for '{}' without its base version",
                                   change.key.value()));
       pulled += wire_size(change);
-      if (!change.record->live() && (snapshot || change.record->version <= base)) {
-        latest.erase(change.key);
-      } else {
-        latest.insert_or_assign(change.key, change.record);
-      }
+      changes.push_back(std::move(change));
     }
     at = {chunk.epoch, chunk.to};
     if (chunk.complete) break;
-    if (page && pulled >= kDeltaPageBytes) {
+    if (pulled >= pull.page_bytes) {
       delta.rest = std::max(base, Revision(1));
+      if (pull.page_bytes == kOneChunk) pull.next = p.talk.send_ahead(next_request());
       break;
     }
   }
   delta.to = at;
   delta.snapshot = snapshot;
   p.learn(at);
-  for (auto& [key, record] : latest) {
-    delta.bytes += wire_size(key, *record);
-    delta.changes.push_back({key, std::move(record)});
-  }
-  delta.changes = p.sealing.open(std::move(delta.changes));
+  if (at.revision > first_head) keep_latest(changes);
+  std::erase_if(changes, [&](const Change& change) {
+    return !change.record->live() && (snapshot || change.record->version <= base);
+  });
+  for (const Change& change : changes) delta.bytes += wire_size(change);
+  changes = p.sealing.open(std::move(changes));
   // In the order of the commits, and of the keys within one.
-  std::ranges::stable_sort(delta.changes, {},
-                           [](const Change& change) { return change.record->version; });
+  const auto order = [](const Change& change) {
+    return std::tie(change.record->version, change.key);
+  };
+  if (!std::ranges::is_sorted(changes, {}, order)) std::ranges::sort(changes, {}, order);
   return delta;
 }
 

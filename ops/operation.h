@@ -60,10 +60,12 @@ struct Request {
   std::optional<Revision> received_at{};
   std::vector<Revision> own_commits{};  // for a deletion: the agent's direct commits since, sorted
   std::optional<Revision> page{};       // for "changes"; see RequestClient::delta()
-  // For text output, which needs the stored bytes of values. A direct "get", "list", "changes" or
-  // "diff" passes its records here as they arrive, and leaves the lists of its reply empty. "diff"
-  // passes a key's two sides at a time. Returning false ends a "list".
+  // For output that needs the stored bytes of values, or no tree. A direct "get", "list", "changes"
+  // or "diff" passes its records here as they arrive, and leaves the lists of its reply empty.
+  // "diff" passes a key's two sides at a time. Returning false ends a "list" or a paged "changes".
   std::function<bool(std::span<const Change>)> take_records{};
+  // "changes" then passes each page on at once, so a key that changes meanwhile comes again.
+  bool takes_pages = false;
 
   [[nodiscard]] bool is_cancelled() const { return cancelled && *cancelled; }
 };

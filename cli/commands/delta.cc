@@ -1,5 +1,7 @@
 // `waggle delta`: what changed since a cursor, pulled once.
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "base/size_text.h"
@@ -20,28 +22,53 @@ bool is_coordination_key(const Key& key) {
   return space != nullptr && !space->portable;
 }
 
+Result<Reply> read_pages(const Invocation& call, decltype(Request::take_records) take) {
+  Request request = call.request;
+  request.take_records = std::move(take);
+  request.takes_pages = true;
+  return call.executor.execute(request);
+}
+
+int print_delta_json(const Invocation& call) {
+  PagedJsonList list("changes");
+  std::string items;
+  bool printed = true;
+  Result<Reply> reply = read_pages(call, [&](std::span<const Change> changes) {
+    items.clear();
+    append_changes(items, changes);
+    printed = printed && list.add(items);
+    return printed;
+  });
+  if (!reply) return fail(reply.error(), true);
+  reply->body.erase("changes");
+  return printed && list.finish(reply->body) ? exit_code(reply->code) : kExitFailure;
+}
+
 }  // namespace
 
 int run_delta(const Invocation& call) {
   warn_of_pattern(call.arguments.text("prefix"));
   const auto since = call.client.parse_cursor(call.arguments.text("since"));
   if (!since) return fail_usage("--since: " + since.error().text, call.line.json);
-  if (call.line.json) return print_reply(call.executor.execute(call.request), true);
-  TableRows rows = {{"VERSION", "KEY", "TYPE", "VALUE"}};
+  if (call.line.json) return print_delta_json(call);
+  PagedTable rows({"VERSION", "KEY", "TYPE", "VALUE"});
+  bool printed = true;
   const bool folds = output_is_terminal() && call.arguments.text("prefix").empty();
   std::size_t folded = 0;
-  const Result<Reply> reply = call.read([&](std::span<const Change> changes) {
+  const Result<Reply> reply = read_pages(call, [&](std::span<const Change> changes) {
     for (const Change& change : changes) {
       if (folds && is_coordination_key(change.key)) {
         ++folded;
         continue;
       }
       const Record& record = *change.record;
-      rows.push_back({std::to_string(record.version.value()), printable(change.key.value()),
-                      record.live() ? std::string(type_word(*record.value)) : "deleted",
-                      record.live() ? preview(*record.value, kChangePreviewBytes) : std::string()});
+      printed =
+          printed &&
+          rows.add({std::to_string(record.version.value()), change.key.value(),
+                    record.live() ? std::string(type_word(*record.value)) : "deleted",
+                    record.live() ? preview(*record.value, kChangePreviewBytes) : std::string()});
     }
-    return true;
+    return printed;
   });
   if (!reply) return fail(reply.error(), false);
   if (!reply->ok())
@@ -52,11 +79,11 @@ int run_delta(const Invocation& call) {
   const Arguments delta(reply->body);
   if (delta.flag("snapshot") && since->revision)
     say(fmt::format("there is no delta from {}, this is the whole state", to_text(*since)));
-  if (rows.size() > 1 && !print(table(rows))) return kExitFailure;
+  if (!printed || !rows.finish()) return kExitFailure;
   if (folded > 0)
     say(fmt::format("{} not shown, such as tasks and claims; list them with --prefix '~'",
                     counted(folded, "internal key")));
-  say(fmt::format("{}, {}, up to {}", counted(rows.size() - 1 + folded, "change"),
+  say(fmt::format("{}, {}, up to {}", counted(rows.size() + folded, "change"),
                   size_text(delta.natural("bytes")), delta.text("to")));
   return kExitDone;
 }

@@ -173,7 +173,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"conflict_list", {.print = print_conflicts}},
       {"conflict_show", {.print = print_conflict}},
       {"conflict_resolve", {.member = "revision"}},
-      {"receipt_list", {.print = print_receipts}},
+      {"receipt_list", {.run = run_receipt_list}},
       {"tree_list", {.print = print_tree_names}},
       {"tree_show", {.print = print_tree}},
       {"tree_similar", {.print = print_similar_nodes}},

@@ -158,19 +158,25 @@ int what_if(const CommandLine& line, const Config& config) {
   return kExitDone;
 }
 
-int print_receipts(const Invocation&, const Arguments& reply) {
-  TableRows rows = {{"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "WINNER"}};
-  for (const Arguments& row : items_of(reply, "receipts")) {
-    const std::vector<Arguments> inputs = items_of(row, "inputs");
-    const auto winner = std::ranges::find_if(inputs, [&](const Arguments& input) {
-      return !input.flag("ancestor") && input.text("hash") == row.text("output");
-    });
-    rows.push_back(
-        {printable(row.text("key"), 64), row.text("number"), row.text("version"),
-         row.text("decided_at"), row.text("rule"), std::to_string(inputs.size()),
-         winner == inputs.end() ? "(merged)" : writer_word(AgentId(winner->text("agent")))});
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+int run_receipt_list(const Invocation& call) {
+  PagedTable rows({"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "WINNER"});
+  PagedJsonList list("receipts");
+  bool printed = true;
+  const auto take = [&](const ReceiptRow& row) {
+    const Receipt& receipt = row.receipt;
+    printed =
+        call.line.json
+            ? list.add(receipt_json(unsealed(row, call.client.sealing())).dump())
+            : rows.add({printable(receipt.key.value(), 64), std::to_string(row.index),
+                        std::to_string(receipt.version.value()), wall_text(receipt.wall_millis),
+                        receipt.rule, std::to_string(receipt.inputs.size()), who_won(receipt)});
+    return printed;
+  };
+  const Status read =
+      visit_receipts(call.client, call.arguments.text("key"), call.options.timeout_millis, take);
+  if (!read) return fail(read.error(), call.line.json);
+  if (printed && rows.size() == 0 && !call.line.json) say("there are no receipts");
+  return printed && (call.line.json ? list.finish() : rows.finish()) ? kExitDone : kExitFailure;
 }
 
 }  // namespace waggle::cli

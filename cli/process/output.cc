@@ -24,6 +24,7 @@ namespace waggle::cli {
 namespace {
 
 constexpr std::size_t kMessageBytesMax = std::size_t{64} << 10;
+constexpr std::uint64_t kRowsPerPart = 1'000;
 constexpr std::chrono::seconds kLastMessages{2};
 constexpr std::chrono::milliseconds kProgressInterval{100};
 
@@ -51,6 +52,26 @@ std::string printable_lines(std::string_view text) {
 std::size_t width(std::string_view text) {
   return static_cast<std::size_t>(
       std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; }));
+}
+
+// Widens the columns as far as these rows need.
+std::string aligned(TableRows rows, std::vector<std::size_t>& widths) {
+  for (auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      row[i] = printable(row[i]);
+      widths[i] = std::max(widths[i], width(row[i]));
+    }
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      out += row[i];
+      if (i + 1 < row.size()) out.append(widths[i] - width(row[i]) + 2, ' ');
+    }
+    out += '\n';
+  }
+  return out;
 }
 
 }  // namespace
@@ -239,21 +260,26 @@ bool errors_to_terminal() {
 
 std::string table(const TableRows& rows) {
   std::vector<std::size_t> widths;
-  for (const auto& row : rows) {
-    widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i)
-      widths[i] = std::max(widths[i], width(printable(row[i])));
-  }
-  std::string out;
-  for (const auto& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      const std::string cell = printable(row[i]);
-      out += cell;
-      if (i + 1 < row.size()) out.append(widths[i] - width(cell) + 2, ' ');
-    }
-    out += '\n';
-  }
-  return out;
+  return aligned(rows, widths);
+}
+
+bool PagedTable::add(std::vector<std::string> row) {
+  rows_.push_back(std::move(row));
+  return ++size_ % kRowsPerPart != 0 || finish();
+}
+
+bool PagedTable::finish() {
+  return size_ == 0 || print(aligned(std::exchange(rows_, {}), widths_));
+}
+
+bool PagedJsonList::add(std::string_view items) {
+  return items.empty() || (print(std::exchange(before_, ",")) && print(items));
+}
+
+bool PagedJsonList::finish(const Json& rest) {
+  const bool has_rest = rest.object() != nullptr && !rest.object()->empty();
+  return print_line(fmt::format("{}]{}", before_ == "," ? "" : before_,
+                                has_rest ? ',' + rest.dump().substr(1) : "}"));
 }
 
 std::string counted(std::uint64_t count, std::string_view one) {

@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "base/json/json_document.h"
@@ -107,6 +108,37 @@ using TableRows = std::vector<std::vector<std::string>>;
 
 // Rows of cells in aligned columns; the first row is the heading. The last column is not padded.
 [[nodiscard]] std::string table(const TableRows& rows);
+
+// These two print a list of any length in parts. Their methods return false if the output fails.
+
+// A later part may have wider columns. Nothing is printed for a table without rows.
+class PagedTable {
+ public:
+  explicit PagedTable(std::vector<std::string> heading) : rows_{std::move(heading)} {}
+
+  [[nodiscard]] bool add(std::vector<std::string> row);
+  [[nodiscard]] bool finish();
+  [[nodiscard]] std::uint64_t size() const { return size_; }
+
+ private:
+  TableRows rows_;
+  std::vector<std::size_t> widths_;
+  std::uint64_t size_ = 0;
+};
+
+// One JSON object, whose first member is the list.
+class PagedJsonList {
+ public:
+  explicit PagedJsonList(std::string_view name) : before_("{\"" + std::string(name) + "\":[") {}
+
+  // Takes items that are separated by commas.
+  [[nodiscard]] bool add(std::string_view items);
+  // Adds the members of `rest`, if that is an object with any.
+  [[nodiscard]] bool finish(const Json& rest = {});
+
+ private:
+  std::string before_;  // of the next item
+};
 
 // "1 key", "2 keys"
 [[nodiscard]] std::string counted(std::uint64_t count, std::string_view one);

@@ -80,19 +80,28 @@ Json conflict_json(const ParkedConflict& conflict) {
   return out.set("sides", std::move(sides));
 }
 
-Result<std::vector<ReceiptRow>> list_receipts(RequestClient& client, const std::string& key,
-                                              std::int64_t timeout_millis) {
-  std::vector<ReceiptRow> all;
-  const Status read =
-      each_receipt(client, {Key(key), {}, 0}, timeout_millis, [&](const ReceiptRow& row) {
-        all.push_back(row);
-        return true;
-      });
-  if (!read) return std::unexpected(read.error());
-  if (!all.empty() || key.empty()) return all;
+Status visit_receipts(RequestClient& client, const std::string& key, std::int64_t timeout_millis,
+                      const std::function<bool(const ReceiptRow&)>& take) {
+  bool any = false;
+  Status read = each_receipt(client, {Key(key), {}, 0}, timeout_millis, [&](const ReceiptRow& row) {
+    any = true;
+    return take(row);
+  });
+  if (!read || any || key.empty()) return read;
   return failed(
       Code::kNotFound,
       fmt::format("'{}' has no receipts: it never had a conflict to resolve", printable(key, 128)));
+}
+
+Result<std::vector<ReceiptRow>> list_receipts(RequestClient& client, const std::string& key,
+                                              std::int64_t timeout_millis) {
+  std::vector<ReceiptRow> all;
+  const Status read = visit_receipts(client, key, timeout_millis, [&](const ReceiptRow& row) {
+    all.push_back(row);
+    return true;
+  });
+  if (!read) return std::unexpected(read.error());
+  return all;
 }
 
 ReceiptRow unsealed(ReceiptRow row, const Sealing& sealing) {

@@ -3,6 +3,7 @@
 // Reads parked conflicts, and the receipts of conflicts that were resolved.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,9 @@ namespace waggle::cli {
 [[nodiscard]] Json conflict_json(const ParkedConflict& conflict);
 
 // The receipts of one key, or of all keys if `key` is empty. A key without any gives kNotFound.
+[[nodiscard]] Status visit_receipts(RequestClient& client, const std::string& key,
+                                    std::int64_t timeout_millis,
+                                    const std::function<bool(const ReceiptRow&)>& take);
 [[nodiscard]] Result<std::vector<ReceiptRow>> list_receipts(RequestClient& client,
                                                             const std::string& key,
                                                             std::int64_t timeout_millis);

@@ -146,10 +146,38 @@ void observe_changes(Observed& observed, const RequestClient::Delta& delta,
     observed.listing = {{prefix + '*'}, {}, delta.to};
 }
 
+// Returns the pages together, without their changes.
+Result<RequestClient::Delta> stream_changes(ClientExecutor& executor, const Request& request,
+                                            const Cursor& since) {
+  const Arguments& arguments = request.arguments;
+  std::optional<RequestClient::Delta> all;
+  bool restarted = false;
+  const auto take = [&](RequestClient::Delta page) {
+    restarted = all && (page.reset || page.snapshot);
+    if (restarted) return false;
+    const bool taken = request.take_records(std::exchange(page.changes, {}));
+    if (!all)
+      all = RequestClient::Delta{page.from, {}, page.snapshot, page.reset, page.text, {}, 0, {}};
+    all->to = page.to;
+    all->bytes += page.bytes;
+    return taken;
+  };
+  const Status read = executor.client().each_delta_page(
+      since, arguments.text("prefix"), arguments.flag("or_snapshot"),
+      executor.options().timeout_millis, backlog_base(arguments.text("since")), take);
+  if (!read) return std::unexpected(read.error());
+  if (restarted)
+    return failed(Code::kStale,
+                  "the swarm's history or access rules changed during the read; discard the "
+                  "output, and run this again");
+  return *std::move(all);
+}
+
 Result<RequestClient::Delta> fetch_changes(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
   const auto since = executor.client().parse_cursor(arguments.text("since"), /*resumes=*/true);
   if (!since) return std::unexpected(since.error());
+  if (request.takes_pages) return stream_changes(executor, request, *since);
   return executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),
                                  executor.options().timeout_millis, request.page,
                                  backlog_base(arguments.text("since")));
@@ -160,7 +188,8 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   const SessionId session = executor.client().welcome().session;
   auto delta = fetch_changes(executor, request);
   // The cursor was refused under the rules and epochs of a session that had ended.
-  if (delta && !delta->text.empty() && executor.client().welcome().session != session)
+  if (delta && !delta->text.empty() && executor.client().welcome().session != session &&
+      (delta->reset || !request.takes_pages))
     delta = fetch_changes(executor, request);
   if (!delta) return std::unexpected(delta.error());
   Json out;
@@ -179,9 +208,9 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   } else {
     for (const Change& change : delta->changes) changes.push_back(change_json(change));
   }
-  if (!delta->reset && !request.page)
+  if (!delta->reset && !request.page && !request.agent.empty())
     observe_changes(executor.observed(), *delta, arguments.text("prefix"));
-  out.set("bytes", delta->bytes).set("changes", std::move(changes));
+  out.set("bytes", delta->bytes).set("changes", std::move(changes));  // the list comes last
   return Reply{std::move(out), delta->reset ? Code::kStale : Code::kCommitted, delta->text};
 }
 
