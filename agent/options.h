@@ -32,8 +32,10 @@ struct AgentOptions {
   std::string user = {};                         // see Hello
   std::string device = {};
   std::optional<IntervalOptions> interval = {};  // empty: syncs continuously
-  bool accept_new_store = false;      // give up the stored replica for an unrelated store
-  bool assigned_name = false;         // see SessionOptions
+  bool accept_new_store = false;  // give up the stored replica for an unrelated store
+  bool assigned_name = false;     // see SessionOptions
+  // A full replica starts empty, and gets only later changes. Its reads are meaningless.
+  bool changes_only = false;
   bool keeps_change_backlog = false;  // see agent/following/change_backlog.h
   // By pattern: claims that the application got from an earlier agent and has not released.
   std::map<std::string, FenceToken> lost_claims = {};

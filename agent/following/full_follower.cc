@@ -72,7 +72,7 @@ bool FullFollower::caught_up() const {
 }
 
 bool FullFollower::holds_every_key() const {
-  return link_.welcome().view == 0 && same_view() && !incomplete();
+  return link_.welcome().view == 0 && same_view() && !incomplete() && !step_.options().changes_only;
 }
 
 bool FullFollower::await_revision(const Key& /*key*/, Revision revision) {
@@ -287,10 +287,12 @@ void FullFollower::begin_pull(bool snapshot) {
   Pull pull;
   pull.snapshot = std::exchange(needs_snapshot_, false) || snapshot || !replica_.holds_state() ||
                   !same_view() || incomplete();
-  pull.accepts_deltas = !std::exchange(needs_whole_records_, false);
+  const bool changes_only = step_.options().changes_only;
+  pull.accepts_deltas = !std::exchange(needs_whole_records_, false) && !changes_only;
   pull.from = replica_.cursor();
   if (pull.snapshot) {
     pull.base = link_.head();
+    if (changes_only) pull.since = pull.base;
   } else {
     pull.since = replica_.cursor().revision;
   }

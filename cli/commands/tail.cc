@@ -1,9 +1,9 @@
 // `waggle tail`: follows the changes as an observer.
 //
-//   observer holds the head --> delta from the cursor up to T --> live, what is above T
+//   observer starts at the head H --> delta from the cursor up to T --> live, what is above T
 //
-// Safety: the delta is asked for after the observer holds its first state, so T is at or above it,
-// and every later commit comes to the observer. Nothing falls between the two.
+// Safety: the delta is asked for after the observer has started, so T is at or above H, and every
+// later commit comes to the observer. Nothing falls between the two. Neither loads the state.
 
 #include <chrono>
 #include <random>
@@ -36,6 +36,7 @@ constexpr std::size_t kQueueBytes = std::size_t{64} << 20;
 constexpr std::size_t kBufferBytes = std::size_t{1} << 20;
 constexpr int kTailFlushMillis = 2'000;
 constexpr int kTailLeaveMillis = 500;
+constexpr int kReaderPatienceMillis = 100;
 
 class Tail {
  public:
@@ -59,7 +60,7 @@ class Tail {
     AgentRuntimeOptions options = agent_options(config_);
     options.agent = AgentId(fmt::format("~tail-{}-{:08x}", getpid(), std::random_device{}()));
     options.role = Role::kObserver;
-    options.start_from_head = true;
+    options.changes_only = true;
     auto runtime = AgentRuntime::open(options, std::make_shared<AgentLoop>(),
                                       [this](const Delivery& delivery) { queue_.push(delivery); });
     if (!runtime) return fail(runtime.error(), line_.json);
@@ -78,7 +79,7 @@ class Tail {
   }
 
  private:
-  // Exit code; done when the observer holds the swarm's state. Deliveries after it stay queued.
+  // Exit code; done when the observer has started. Deliveries after it stay queued.
   int wait_for_first_state(std::int64_t millis) {
     const std::chrono::milliseconds timeout(millis);
     auto deadline = std::chrono::steady_clock::now() + timeout;
@@ -118,42 +119,57 @@ class Tail {
     }
   }
 
-  // The next page of the changes since the cursor told, or else of the whole state.
+  // The changes since the cursor told, or else the whole state, for as long as the reader keeps up.
   Status fetch() {
     auto client = client_ ? std::move(client_) : dial(config_);
     if (!client) return to_status(client);
     // No coordinator knows the epoch 0, so the whole state follows.
-    const bool new_rules = (*client)->welcome().view != reader_.view;
+    bool new_rules = (*client)->welcome().view != reader_.view;
     const Cursor since{new_rules ? Epoch() : told_.epoch, told_.revision};
-    auto found = (*client)->delta(since, std::string(glob_prefix(line_.follow.prefix)), true,
-                                  config_.timeout_millis, backlog_);
-    if (!found) return std::unexpected(found.error());
-    reader_ = (*client)->welcome();
-    if (new_rules) found->text = "the access rules changed";
-    const bool resets = found->snapshot && (told_.revision || backlog_);
+    const auto take = [&](RequestClient::Delta page) {
+      reader_ = (*client)->welcome();
+      if (std::exchange(new_rules, false)) page.text = "the access rules changed";
+      tell_page(std::move(page));
+      return missed_ && !enough() && write_what_fits();
+    };
+    Status read = (*client)->each_delta_page(since, std::string(glob_prefix(line_.follow.prefix)),
+                                             true, config_.timeout_millis, backlog_, take);
+    if (read && missed_) client_ = *std::move(client);
+    return read;
+  }
+
+  // Returns false if the reader is slow or gone, or a signal has come.
+  bool write_what_fits() {
+    while (!buffer_.empty()) {
+      pollfd fds[] = {{signals_.fd(), POLLIN, 0}, {STDOUT_FILENO, POLLOUT, 0}};
+      if (poll(fds, 2, kReaderPatienceMillis) != 1 || fds[1].revents != POLLOUT) return false;
+      reader_gone_ = !buffer_.write_some();
+      if (reader_gone_) return false;
+    }
+    return true;
+  }
+
+  void tell_page(RequestClient::Delta page) {
+    const bool resets = page.snapshot && (told_.revision || backlog_);
     if (resets) {
       say(fmt::format("there is no delta from {} ({}): the whole state follows", to_text(told_),
-                      found->text));
+                      page.text));
       Json line;
       line.set("event", "reset")
           .set("from", to_text(told_))
-          .set("to", to_text(bind_to_rules(found->to, reader_)));
-      buffer_.add(line.set("text", found->text));
+          .set("to", to_text(bind_to_rules(page.to, reader_)));
+      buffer_.add(line.set("text", page.text));
     }
-    in_snapshot_ = in_snapshot_ || found->snapshot;
+    in_snapshot_ = in_snapshot_ || page.snapshot;
     // --count does not leave a reader with a part of the state after it has discarded its copy.
     resetting_ = resetting_ || resets;
-    if (found->snapshot) {
-      told_ = {found->to.epoch, {}};
-      backlog_ = found->rest.value_or(found->to.revision);
+    if (page.snapshot) {
+      told_ = {page.to.epoch, {}};
+      backlog_ = page.rest.value_or(page.to.revision);
     }
-    tell(std::move(found->changes), found->to, in_snapshot_ ? "snapshot" : "delta", !found->rest);
-    missed_ = found->rest.has_value();
-    if (missed_)
-      client_ = *std::move(client);
-    else
-      resetting_ = in_snapshot_ = false;
-    return {};
+    tell(std::move(page.changes), page.to, in_snapshot_ ? "snapshot" : "delta", !page.rest);
+    missed_ = page.rest.has_value();
+    if (!missed_) resetting_ = in_snapshot_ = false;
   }
 
   // `complete`: no further page follows.
@@ -165,13 +181,13 @@ class Tail {
       // No cursor points inside a commit, so --count stops only between commits.
       if (enough() && item.change.record->version != commit) return;
       commit = item.change.record->version;
-      Json line;
-      line.set("event", "change");
-      line.add_all(change_json(item.change));
       if (std::exchange(told_, item.behind) != item.behind) backlog_ = base;
       if (complete && &item == &items.back())
         told_.revision = std::max(told_.revision, std::exchange(backlog_, {}));
-      buffer_.add(line.set("source", source).set("cursor", resumable()));
+      buffer_.write_line([&](LineWriter& line) {
+        add_change(line.set("event", "change"), item.change);
+        line.set("source", source).set("cursor", resumable());
+      });
       ++lines_;
     }
     if (enough()) return;
@@ -239,6 +255,7 @@ class Tail {
     for (const Delivery& delivery : std::exchange(early_, {})) on_delivery(delivery);
     while (true) {
       const bool room = buffer_.size() < kBufferBytes;
+      if (reader_gone_) return kReaderGone;
       if (buffer_.empty() && enough()) return kExitDone;
       if (buffer_.empty() && ended_) return fail(*ended_, line_.json);
       pollfd fds[] = {{signals_.fd(), POLLIN, 0},
@@ -301,6 +318,7 @@ class Tail {
   Cursor told_;     // everything up to here is in the buffer or written
   std::uint64_t lines_ = 0;
   bool lost_ = false;
+  bool reader_gone_ = false;
   bool missed_ = false;  // there are changes to fetch: more pages, or those that the queue dropped
   std::unique_ptr<RequestClient> client_;  // between two pages
   Revision backlog_;                       // the base of `told_`; see backlog_cursor()

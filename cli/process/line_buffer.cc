@@ -4,15 +4,23 @@
 #include <cerrno>
 #include <chrono>
 #include <climits>
+#include <cstdint>
 #include <cstring>
 
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/process/output.h"
 
 namespace waggle::cli {
+
+LineBuffer::LineBuffer() {
+  struct stat output{};
+  piece_bytes_ =
+      fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(output.st_mode) ? SIZE_MAX : PIPE_BUF;
+}
 
 void LineBuffer::add(const Json& line) {
   bytes_ += line.dump();
@@ -20,7 +28,7 @@ void LineBuffer::add(const Json& line) {
 }
 
 bool LineBuffer::write_some() {
-  const std::size_t piece = std::min<std::size_t>(size(), PIPE_BUF);
+  const std::size_t piece = std::min(size(), piece_bytes_);
   const ssize_t written = write(STDOUT_FILENO, bytes_.data() + written_, piece);
   if (written < 0) {
     if (errno == EINTR || errno == EAGAIN) return true;

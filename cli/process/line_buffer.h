@@ -2,18 +2,27 @@
 
 // Lines on their way to standard output, for commands that must not be held up by a slow reader.
 // Each piece that is written is small enough that a pipe which poll() calls writable takes it
-// without waiting (PIPE_BUF, POSIX).
+// without waiting (PIPE_BUF, POSIX). A file takes any amount.
 
 #include <cstddef>
 #include <string>
 
-#include "base/json/json_document.h"
+#include "base/json/object_writer.h"
 
 namespace waggle::cli {
 
 class LineBuffer {
  public:
+  LineBuffer();
+
   void add(const Json& line);
+  // `fill` takes a LineWriter.
+  void write_line(const auto& fill) {
+    LineWriter line(bytes_);
+    fill(line);
+    line.finish();
+    bytes_ += '\n';
+  }
   [[nodiscard]] bool empty() const { return size() == 0; }
   [[nodiscard]] std::size_t size() const { return bytes_.size() - written_; }
   // Writes one piece. REQUIRES: poll() said that standard output is writable, or in error. False:
@@ -25,6 +34,7 @@ class LineBuffer {
  private:
   std::string bytes_;
   std::size_t written_ = 0;
+  std::size_t piece_bytes_;
 };
 
 }  // namespace waggle::cli

@@ -329,6 +329,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   if (!options.data.empty()) core.boot = hash128(boot_identity()).low;
   core.process = options.process;
   core.start_from_head = options.start_from_head;
+  core.changes_only = options.changes_only;
   core.asks_application = options.on_state_request != nullptr || options.delivers_state_requests;
   core.stored = !options.data.empty();
   if (sockets->keys != nullptr && options.sign)

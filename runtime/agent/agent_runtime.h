@@ -58,6 +58,7 @@ struct AgentRuntimeOptions {
   std::string data;       // outbox and replica on disk; empty: in memory
   std::string store_key;  // a secret key file, for the files of `data`; empty: not encrypted
   bool start_from_head = false;
+  bool changes_only = false;  // see AgentOptions
   StateHandler on_state_request = {};
   std::optional<PartialReplicaOptions> partial = {};  // empty: holds the whole swarm
   std::optional<IntervalOptions> interval = {};       // empty: syncs continuously
