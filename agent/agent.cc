@@ -29,12 +29,10 @@ using namespace agent_core;
 
 namespace {
 
-Replica restore_replica(AgentState& stored) {
-  Replica replica;
+Replica restore_replica(AgentState& stored, Replica replica) {
   replica.restore(stored.cursor);
   replica.set_source_level(stored.level);
-  for (ReplicaRow& row : stored.replica)
-    replica.restore(stored.cursor, row.key, std::move(row.record));
+  for (ReplicaRow& row : stored.replica) replica.restore(row.key, std::move(row.record));
   return replica;
 }
 
@@ -61,7 +59,7 @@ std::unique_ptr<Follower> make_follower(const Follower::Parts& parts, const Agen
 
 // Each component uses only those declared before it, and hears from them through Component's hooks.
 struct Agent::Parts {
-  Parts(AgentOptions options, AgentState& stored);
+  Parts(AgentOptions options, AgentState& stored, Replica records);
 
   void handle(const Event& event);
   void run(const Command& command);
@@ -104,9 +102,9 @@ struct Agent::Parts {
   bool started = false;
 };
 
-Agent::Parts::Parts(AgentOptions options, AgentState& stored)
+Agent::Parts::Parts(AgentOptions options, AgentState& stored, Replica records)
     : step(std::move(options), std::move(stored.aux)),
-      replica(restore_replica(stored)),
+      replica(restore_replica(stored, std::move(records))),
       outbox(restore_outbox(step, stored)),
       ephemeral_keys(Writer{step.options().agent, step.process(), {}}),
       link(step, replica, outbox, stored.identity.token),
@@ -342,8 +340,8 @@ Instant Agent::Parts::next_wake() const {
   return wake;
 }
 
-Agent::Agent(AgentOptions options, AgentState recovered)
-    : parts_(std::make_unique<Parts>(std::move(options), recovered)) {}
+Agent::Agent(AgentOptions options, AgentState recovered, Replica records)
+    : parts_(std::make_unique<Parts>(std::move(options), recovered, std::move(records))) {}
 
 Agent::~Agent() = default;
 

@@ -34,7 +34,8 @@ class ReceivedVersions;
 }
 class Agent final : public Core {
  public:
-  Agent(AgentOptions options, AgentState recovered);
+  // `records` has those that the store has passed on instead of listing them.
+  Agent(AgentOptions options, AgentState recovered, Replica records = {});
   ~Agent() override;
 
   void step(const Event& event, const Now& now, Actions& actions) override;

@@ -73,6 +73,8 @@ struct AgentState {
   std::vector<AuxRow> aux = {};
 };
 
+using ReplicaReceiver = std::function<void(ReplicaRow)>;
+
 enum class CommitResult : std::uint8_t {
   kDone,     // at the level that the store gives
   kUnknown,  // stop; after reopening the batch is there as a whole or not at all
@@ -86,7 +88,7 @@ class CommitStore {
   // several times the memory of the coordinator's own table.
   [[nodiscard]] virtual Result<CoordinatorState> load_coordinator(
       const RecordReceiver& receive = nullptr) = 0;
-  [[nodiscard]] virtual Result<AgentState> load_agent() = 0;
+  [[nodiscard]] virtual Result<AgentState> load_agent(const ReplicaReceiver& receive = nullptr) = 0;
   [[nodiscard]] virtual CommitResult commit(const Batch& batch) = 0;
   // Why the last commit was not done, for people.
   [[nodiscard]] virtual std::string failure() const = 0;

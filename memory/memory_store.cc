@@ -6,7 +6,7 @@ Result<CoordinatorState> MemoryStore::load_coordinator(const RecordReceiver& /*r
   return table_.load_coordinator();
 }
 
-Result<AgentState> MemoryStore::load_agent() {
+Result<AgentState> MemoryStore::load_agent(const ReplicaReceiver& /*receive*/) {
   return table_.load_agent();
 }
 

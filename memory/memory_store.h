@@ -20,7 +20,7 @@ class MemoryStore final : public CommitStore {
 
   [[nodiscard]] Result<CoordinatorState> load_coordinator(
       const RecordReceiver& receive = nullptr) override;
-  [[nodiscard]] Result<AgentState> load_agent() override;
+  [[nodiscard]] Result<AgentState> load_agent(const ReplicaReceiver& receive = nullptr) override;
   [[nodiscard]] CommitResult commit(const Batch& batch) override;
   [[nodiscard]] std::string failure() const override { return {}; }
   [[nodiscard]] Level level() const override { return Level::kMemory; }

@@ -63,7 +63,7 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status open();
 
   [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver& receive) override;
-  [[nodiscard]] Result<AgentState> load_agent() override;
+  [[nodiscard]] Result<AgentState> load_agent(const ReplicaReceiver& receive) override;
   [[nodiscard]] CommitResult commit(const Batch& batch) override;
   [[nodiscard]] std::string failure() const override { return failure_; }
   [[nodiscard]] bool in_place() const override {
@@ -322,10 +322,10 @@ Result<CoordinatorState> Store::load_coordinator(const RecordReceiver& receive) 
   return load_coordinator_rows(*database_, receive);
 }
 
-Result<AgentState> Store::load_agent() {
+Result<AgentState> Store::load_agent(const ReplicaReceiver& receive) {
   if (coordinator())
     return failed(Code::kRejected, options_.path + ": is a coordinator's store, not an agent's");
-  return load_agent_rows(*database_);
+  return load_agent_rows(*database_, receive);
 }
 
 Result<std::vector<ReceiptRow>> Store::receipts(const ReceiptScan& scan) {

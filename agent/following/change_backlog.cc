@@ -34,7 +34,7 @@ void ChangeBacklog::restart_with_clear(Revision at) {
   for (const auto& [key, version] : std::exchange(versions_, {}))
     step_.tables().erase(kBacklogTable, 'k' + key.value());
   add({}, at);
-  for (const auto& [key, held] : follower_.replica().records()) add(key, held.record->version);
+  for (const auto& [key, held] : follower_.replica().records()) add(key, held.record()->version);
 }
 
 bool ChangeBacklog::filter(Delivery& delivery) {

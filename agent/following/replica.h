@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <vector>
 
 #include "base/collections/hashed_map.h"
 #include "base/hash.h"
@@ -24,7 +25,7 @@ namespace waggle {
 class Replica {
  public:
   // Recovery.
-  void restore(const Cursor& cursor, const Key& key, RecordPtr record);
+  void restore(const Key& key, RecordPtr record);
   void restore(const Cursor& cursor) { cursor_ = cursor; }
 
   [[nodiscard]] const Cursor& cursor() const { return cursor_; }
@@ -35,10 +36,19 @@ class Replica {
   // Null: absent.
   [[nodiscard]] RecordPtr find(const Key& key) const;
   // What a record adds to the sums is kept with it: a change then costs its own hash only.
-  struct Held {
-    RecordPtr record;
+  class Held {
+   public:
+    [[nodiscard]] const RecordPtr& record() const;
+
     Hash128 part;
     std::size_t bytes = 0;
+
+   private:
+    friend Replica;
+    // A Record takes about 400 bytes before its value, so a restored plain register stays packed
+    // until it is first read. Exactly one of these is set.
+    mutable RecordPtr record_;
+    mutable std::vector<char> packed_;
   };
   [[nodiscard]] const std::map<Key, Held>& records() const { return records_.ordered(); }
   // Speeds up an apply() that follows soon.
@@ -59,6 +69,9 @@ class Replica {
   void check_invariants(bool partial = false) const;
 
  private:
+  // Makes the sums count the record instead of the key's previous one.
+  Held& count(const Key& key, const Record& record);
+
   Cursor cursor_;
   Level source_level_ = Level::kNone;
   HashedMap<Key, Held> records_;

@@ -17,7 +17,7 @@ void ReplicaCheckpoint::write(const Replica& replica, const HeldState& state,
   rows.emplace_back(ReplicaCursorRow{state.cursor, rewrite_, state.view, state.scope, state.level});
   if (std::exchange(rewrite_, false)) {
     for (const auto& [key, held] : replica.records())
-      rows.emplace_back(ReplicaRow{key, held.record});
+      rows.emplace_back(ReplicaRow{key, held.record()});
   }
   for (const Key& key : std::exchange(changed_, {}))
     rows.emplace_back(ReplicaRow{key, replica.find(key)});

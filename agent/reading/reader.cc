@@ -69,8 +69,8 @@ void Reader::answer(const ReadCommand& command, Revision at) {
   done.at = {view_.replica().cursor().epoch, at};
   for (const Key& key : command.keys) done.changes.push_back({key, view_.find(key)});
   if (command.keys.empty()) {
-    done.changes = view_.list(command.scan());
-    if (command.reverse) std::ranges::reverse(done.changes);
+    const bool limited = command.limit != 0 && command.limit < SIZE_MAX;
+    done.changes = view_.list(command.scan(), limited ? command.limit + 1 : SIZE_MAX);
     done.more = command.limit != 0 && done.changes.size() > command.limit;
     if (done.more) done.changes.resize(command.limit);
   }
@@ -94,7 +94,7 @@ void Reader::answer(const ReadCommand& command, Revision at) {
 
 bool Reader::needs_first_state(const ReadCommand& command) const {
   if (view_.replica().holds_state()) return follower_.incomplete();
-  if (command.keys.empty()) return view_.list({command.glob}).empty();
+  if (command.keys.empty()) return view_.list({command.glob}, 1).empty();
   return !std::ranges::all_of(command.keys,
                               [this](const Key& key) { return view_.known_locally(key); });
 }

@@ -1,7 +1,7 @@
 #include "agent/reading/view.h"
 
 #include <algorithm>
-#include <iterator>
+#include <functional>
 #include <ranges>
 #include <set>
 #include <utility>
@@ -107,35 +107,29 @@ RecordPtr View::with(const Key& key, const Pending& write) const {
   return one.on(replica(), agent_, key);
 }
 
-std::vector<Change> View::list(const KeyScan& scan) const {
+std::vector<Change> View::list(const KeyScan& scan, std::size_t limit) const {
   const KeyMatcher matches(scan);
   const auto wanted = [&](const Key& key) { return matches(key) && follower_.covers(key); };
   const std::set<Key> written = outbox_.overlaid_keys();
-  auto next_written = written.begin();
   std::vector<Change> changes;
-  const auto add_written = [&] {
-    const Key& key = *next_written++;
+  scan.for_each_candidate(replica().records(), [&](const auto& entry) {
+    if (wanted(entry.first) && !written.contains(entry.first))
+      changes.push_back({entry.first, entry.second.record()});
+    return changes.size() < limit;
+  });
+  const std::ptrdiff_t committed = std::ssize(changes);
+  for (const Key& key : written)
     if (RecordPtr record = wanted(key) ? find(key) : nullptr)
       changes.push_back({key, std::move(record)});
-  };
-  for (const auto& [key, held] : replica().records()) {
-    while (next_written != written.end() && *next_written < key) add_written();
-    if (next_written != written.end() && *next_written == key) {
-      add_written();
-    } else if (wanted(key)) {
-      changes.push_back({key, held.record});
-    }
-  }
-  while (next_written != written.end()) add_written();
-
-  std::vector<Change> ephemeral = ephemeral_.list(scan.bounding_glob());
-  std::erase_if(ephemeral, [&](const Change& change) { return !wanted(change.key); });
-  if (ephemeral.empty()) return changes;
-  std::vector<Change> all;
-  all.reserve(changes.size() + ephemeral.size());
-  std::ranges::set_union(changes, ephemeral, std::back_inserter(all), {}, &Change::key,
-                         &Change::key);
-  return all;
+  // A durable record hides an ephemeral one.
+  for (Change& change : ephemeral_.list(scan.bounding_glob()))
+    if (wanted(change.key) && !written.contains(change.key) && !replica().find(change.key))
+      changes.push_back(std::move(change));
+  const auto precedes = std::bind_front(&KeyScan::precedes, &scan);
+  std::ranges::sort(changes.begin() + committed, changes.end(), precedes, &Change::key);
+  std::ranges::inplace_merge(changes, changes.begin() + committed, precedes, &Change::key);
+  changes.resize(std::min(changes.size(), limit));
+  return changes;
 }
 
 bool View::has_pending_write(const Key& key) const {

@@ -34,8 +34,8 @@ class View {
 
   // Null if the key is absent. A pending write does not change the record's version.
   [[nodiscard]] RecordPtr find(const Key& key) const;
-  // The live keys of the scan, in ascending order even if it is reversed.
-  [[nodiscard]] std::vector<Change> list(const KeyScan& scan) const;
+  // The first live keys of the scan, in its order.
+  [[nodiscard]] std::vector<Change> list(const KeyScan& scan, std::size_t limit = SIZE_MAX) const;
   // The committed record with the writes for which is_expected() holds.
   [[nodiscard]] RecordPtr expected(const Key& key) const;
   // The committed record with one write, even if the replica has passed it.

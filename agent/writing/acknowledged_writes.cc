@@ -56,7 +56,7 @@ std::vector<Mutation> marks_of_added_tasks(const Replica& replica, const AgentId
   std::set<Key> parents;
   for (auto next = replica.records().lower_bound(Key(std::string(kTaskKeys)));
        next != replica.records().end() && is_task_key(next->first.value()); ++next) {
-    const Record& record = *next->second.record;
+    const Record& record = *next->second.record();
     const Register* const document = register_in(&record);
     if (document == nullptr ||
         !was_skipped(welcome.lineage, welcome.revision_base, welcome.head, record.version))

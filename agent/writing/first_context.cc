@@ -44,7 +44,8 @@ bool FirstContext::precedes_writes(const Record& record) const {
 void FirstContext::on_state_loaded() {
   if (!first_write_millis_ || std::exchange(searched_, true)) return;
   for (const auto& [key, held] : follower_.replica().records())
-    if (precedes_writes(*held.record)) last_before_ = std::max(last_before_, held.record->version);
+    if (precedes_writes(*held.record()))
+      last_before_ = std::max(last_before_, held.record()->version);
 }
 
 Revision FirstContext::base_of(const Entry& entry, MutationKind kind) const {

@@ -50,7 +50,10 @@ class HashedMap {
   std::pair<Entry*, bool> try_emplace(const K& key) {
     const std::size_t hash = Hash{}(key);
     if (Entry* entry = cached(key, hash)) return {entry, false};
-    const auto [position, added] = ordered_.try_emplace(key);
+    // The hint makes loading in order fast, and otherwise costs one comparison.
+    const std::size_t before = size();
+    const auto position = ordered_.try_emplace(ordered_.end(), key);
+    const bool added = size() > before;
     if (size() > kLoad * buckets_.size()) buckets_.assign(std::bit_ceil(size() / kLoad + 1), {});
     Bucket& bucket = buckets_[index_of(hash)];
     std::size_t way = 0;

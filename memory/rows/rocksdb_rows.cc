@@ -155,10 +155,16 @@ class RowReader {
   template <typename Row>
   Status rows(std::string_view family, Result<Row> (*read)(std::string_view, std::string_view),
               std::vector<Row>& out, const keys::Range& range = {}) const {
+    return each_row(family, read, [&out](Row row) { out.push_back(std::move(row)); }, range);
+  }
+
+  template <typename Row>
+  Status each_row(std::string_view family, Result<Row> (*read)(std::string_view, std::string_view),
+                  const auto& take, const keys::Range& range = {}) const {
     const auto add = [&](auto key, auto value) -> Status {
       Result<Row> row = read(key, value);
       if (!row) return std::unexpected(database_.bad_row(family, row.error()));
-      out.push_back(std::move(*row));
+      take(std::move(*row));
       return {};
     };
     const auto scan = [&](const RocksdbDatabase::Visit& visit) {
@@ -305,7 +311,7 @@ Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database,
   return state;
 }
 
-Result<AgentState> load_agent_rows(RocksdbDatabase& database) {
+Result<AgentState> load_agent_rows(RocksdbDatabase& database, const ReplicaReceiver& receive) {
   const RowReader reader(database);
   AgentState state;
   Result<IdentityRow> identity = reader.meta<IdentityRow>(keys::kIdentity);
@@ -317,7 +323,8 @@ Result<AgentState> load_agent_rows(RocksdbDatabase& database) {
   state.view = held->view;
   state.scope = held->scope;
   state.level = held->level;
-  Status read = reader.rows("replica", stored_rows::replica, state.replica);
+  Status read = receive ? reader.each_row("replica", stored_rows::replica, receive)
+                        : reader.rows("replica", stored_rows::replica, state.replica);
   if (read) read = reader.rows("outbox", stored_rows::outbox, state.outbox);
   if (read)
     read = reader.rows("meta", stored_rows::aux, state.aux, keys::starting_with(keys::kAuxPrefix));

@@ -40,7 +40,8 @@ void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::
 [[nodiscard]] Result<std::uint64_t> load_batch_count(RocksdbDatabase& database);
 [[nodiscard]] Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database,
                                                              const RecordReceiver& receive);
-[[nodiscard]] Result<AgentState> load_agent_rows(RocksdbDatabase& database);
+[[nodiscard]] Result<AgentState> load_agent_rows(RocksdbDatabase& database,
+                                                 const ReplicaReceiver& receive = nullptr);
 [[nodiscard]] Result<std::vector<ReceiptRow>> scan_receipts(RocksdbDatabase& database,
                                                             const ReceiptScan& scan);
 

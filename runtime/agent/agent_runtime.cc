@@ -289,7 +289,9 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   Result<std::unique_ptr<CommitStore>> store = open_store(options);
   if (!store) return std::unexpected(std::move(store.error()));
   parts->store = std::move(*store);
-  Result<AgentState> state = parts->store->load_agent();
+  Replica records;
+  Result<AgentState> state = parts->store->load_agent(
+      [&records](ReplicaRow row) { records.restore(row.key, std::move(row.record)); });
   if (!state) return std::unexpected(std::move(state.error()));
   const IdentityRow& owner = state->identity;
   if (owner.token != Token{} && (owner.swarm != options.swarm || owner.agent != options.agent))
@@ -334,7 +336,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.stored = !options.data.empty();
   if (sockets->keys != nullptr && options.sign)
     core.sign = [own = sockets->keys->own](std::string_view bytes) { return own->sign(bytes); };
-  parts->core = std::make_unique<Agent>(std::move(core), std::move(*state));
+  parts->core = std::make_unique<Agent>(std::move(core), std::move(*state), std::move(records));
   AgentLoop::Parts& shared = parts->loop->parts();
   if (options.open_port) {
     parts->use(std::make_unique<LocalTransport>(

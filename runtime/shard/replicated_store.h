@@ -32,7 +32,9 @@ class ReplicatedStore final : public CommitStore {
 
   [[nodiscard]] Level level() const override { return Level::kDurable; }
   [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver& receive) override;
-  [[nodiscard]] Result<AgentState> load_agent() override { return store_.load_agent(); }
+  [[nodiscard]] Result<AgentState> load_agent(const ReplicaReceiver& receive) override {
+    return store_.load_agent(receive);
+  }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
   }

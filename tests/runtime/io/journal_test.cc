@@ -18,7 +18,9 @@ class FakeStore final : public CommitStore {
   [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver&) override {
     return CoordinatorState{};
   }
-  [[nodiscard]] Result<AgentState> load_agent() override { return AgentState{}; }
+  [[nodiscard]] Result<AgentState> load_agent(const ReplicaReceiver&) override {
+    return AgentState{};
+  }
   [[nodiscard]] CommitResult commit(const Batch& batch) override {
     if (throws) throw std::runtime_error("torn page");
     committed += batch.rows.size();

@@ -118,7 +118,9 @@ class FakeStore final : public CommitStore {
   [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver&) override {
     return CoordinatorState{};
   }
-  [[nodiscard]] Result<AgentState> load_agent() override { return AgentState{}; }
+  [[nodiscard]] Result<AgentState> load_agent(const ReplicaReceiver&) override {
+    return AgentState{};
+  }
   [[nodiscard]] CommitResult commit(const Batch& batch) override {
     rows += batch.rows.size();
     return result;
