@@ -75,7 +75,8 @@ Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done)
   Json out = event_json(single ? "value" : "values", id);
   out.set("at", cursor_json(done.at)).set("pending", done.pending);
   if (single && !done.changes.empty())
-    return out.add_all(record_json(done.changes.front(), arguments.texts("field")));
+    return out.add_all(
+        record_json(requested_elements(arguments, done.changes.front()), arguments.texts("field")));
   Json records{Json::Array{}};
   const bool keys_only = arguments.flag("keys_only");
   for (const Change& change : done.changes)

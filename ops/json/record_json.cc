@@ -1,5 +1,7 @@
 #include "ops/json/record_json.h"
 
+#include <memory>
+
 #include <fmt/format.h>
 
 #include "base/json/document_fields.h"
@@ -81,6 +83,22 @@ Json record_json(const Change& read, const std::vector<std::string>& path) {
   out.set("exists", !fields.empty());
   if (live) out.set("version", read.record->version.value());
   return out.set("fields", std::move(fields));
+}
+
+Change with_only_elements(Change read, const std::vector<std::string>& elements) {
+  if (elements.empty() || !read.record || !read.record->live()) return read;
+  auto record = std::make_shared<Record>(*read.record);
+  std::visit(
+      [&]<typename Type>(Type& value) {
+        if constexpr (std::same_as<Type, OrSet> || std::same_as<Type, GrowSet> ||
+                      std::same_as<Type, RemoveWinsSet>) {
+          const auto all = std::exchange(value.elements, {});
+          for (const std::string& element : elements)
+            if (const auto* held = all.find(element)) value.elements.set(element, *held);
+        }
+      },
+      *record->value);
+  return {std::move(read.key), std::move(record)};
 }
 
 Json change_json(const Change& change) {

@@ -28,6 +28,8 @@ inline constexpr int kContract = 1;
 [[nodiscard]] Json record_json(const Change& read);
 // Only the map fields at `path`; the whole record if the path is empty.
 [[nodiscard]] Json record_json(const Change& read, const std::vector<std::string>& path);
+// If the record is a set, the same with only those of these elements that it has.
+[[nodiscard]] Change with_only_elements(Change read, const std::vector<std::string>& elements);
 // As changed: with "deleted":true instead of a value for a tombstone.
 [[nodiscard]] Json change_json(const Change& change);
 // These two write the same as text, which is several times faster. `items` is the inside of a list.

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "ops/input/op_fields.h"
+#include "ops/json/record_json.h"
 #include "protocol/storage/revision_bump.h"
 #include "runtime/io/polling/fiber.h"
 
@@ -50,6 +52,11 @@ KeyScan requested_scan(const Arguments& arguments) {
   std::string glob = arguments.text("glob");
   const bool escaped = arguments.flag("escape") && glob.contains('\\');
   return {std::move(glob), Key(arguments.text("after")), arguments.flag("reverse"), escaped};
+}
+
+Change requested_elements(const Arguments& arguments, Change read) {
+  if (!arguments.has("elements")) return read;
+  return with_only_elements(std::move(read), elements_of(arguments.json()).value());
 }
 
 Status each_page(RequestClient& client, ListQuery query, std::int64_t timeout_millis,

@@ -15,6 +15,9 @@ namespace waggle::cli {
 // The keys that the arguments of "list" select.
 [[nodiscard]] KeyScan requested_scan(const Arguments& arguments);
 
+// A record that "get" has read, narrowed to its argument "elements".
+[[nodiscard]] Change requested_elements(const Arguments& arguments, Change read);
+
 // Reads keys, waiting up to the timeout for the revision `at_least`.
 [[nodiscard]] Result<QueryResult> get_records(RequestClient& client, const GetQuery& query,
                                               std::int64_t timeout_millis);

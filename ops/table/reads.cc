@@ -42,6 +42,11 @@ Status build_get(Request& request) {
   if (arguments.has("key") == arguments.has("keys"))
     return wrong(R"(expected either "key" or "keys")");
   if (arguments.has("field") && !arguments.has("key")) return wrong(R"("field" needs "key")");
+  if (arguments.has("elements")) {
+    if (!arguments.has("key") || arguments.has("field"))
+      return wrong(R"("elements" needs "key" and excludes "field")");
+    if (const auto valid = elements_of(arguments.json()); !valid) return to_status(valid);
+  }
   if (!arguments.has("at")) return build_read(request);
   if (!arguments.has("key") || arguments.has("at_least"))
     return wrong(R"("at" needs one "key" and excludes "at_least")");
@@ -70,14 +75,14 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
   Json::Array records;
   Cursor first;  // its delta includes what was written between the replies
   while (true) {
-    const auto found =
-        arguments.has("at")
-            ? get_record_at(executor, query.keys.front(), arguments.text("at"))
-            : get_records(executor.client(), query, read_timeout(executor, arguments));
+    auto found = arguments.has("at")
+                     ? get_record_at(executor, query.keys.front(), arguments.text("at"))
+                     : get_records(executor.client(), query, read_timeout(executor, arguments));
     if (!found) return std::unexpected(found.error());
     if (!arguments.has("at"))
       for (const Change& change : found->changes)
         executor.observed().add_read(change, found->at, arguments.texts("field"));
+    found->changes.front() = requested_elements(arguments, found->changes.front());
     if (request.take_records) request.take_records(found->changes);
     if (arguments.has("key"))
       return record_reply(found->changes.front(), arguments.texts("field"), found->at);
@@ -228,6 +233,8 @@ std::vector<Operation> read_rows() {
            {Parameter{"key", kKey, "KEY", "Key name"}.required_on_cli(),
             {"keys", kKeys, "", "Several keys, instead of one"},
             field_parameter(),
+            {"elements", kElements, "--element ELEMENT",
+             "Of a set, return only these elements, if it has them"},
             {"at", kCursor, "--at REVISION", "Read the value as it was at this revision"},
             Parameter{
                 "file", kString, "--output FILE",

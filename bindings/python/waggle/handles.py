@@ -1,12 +1,14 @@
 """Typed views of one key. R is the result of a write and V that of value()."""
 
+import contextlib
 import inspect
 import json
 from collections.abc import Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeAlias, TypeVar, cast, get_args
 
-from .values import to_json
+from .errors import Rejected
+from .values import Reply, to_json
 
 if TYPE_CHECKING:
     from ._agent_base import AgentBase
@@ -73,6 +75,10 @@ class SharedSet(Handle[R, V]):
         if inspect.iscoroutinefunction(self._agent.get):
             raise TypeError("`in` cannot await; use `element in await handle.value()`")
         stored = element if isinstance(element, (str, bytes)) else json.loads(to_json(element))
+        with contextlib.suppress(Rejected):  # no set can have it, but another type may
+            record = cast(Reply, self._agent.call("get", key=self.key, elements=[element]))
+            if not record["exists"] or record["type"] in get_args(SetType):
+                return bool(record.get("value"))
         return _comparable(stored) in map(_comparable, self._agent.get(self.key, ()))
 
     def add(self, *elements: object) -> R:
