@@ -12,6 +12,7 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "base/overload.h"
 #include "base/parse_number.h"
 #include "base/text.h"
 #include "coordinator/inspection/views.h"
@@ -137,21 +138,42 @@ bool passes_filter(const Context& context, const TaskFilter& filter, const Task&
   return !held_back.empty() && filter.matches(task, held_back);
 }
 
-// `state` is a TaskFilter, and `after` the revision that added the last task examined.
-Result<Document> tasks_by_age(Context& context, bool as_documents) {
+// A position names the last task examined: the revision that added it, which in the order of
+// priority follows its priority and a slash.
+Result<TaskTable::Rank> parse_task_position(std::string_view text) {
+  const std::size_t slash = text.find('/');
+  const bool ranked = slash != std::string_view::npos;
+  const auto priority = ranked ? parse_number<std::int32_t>(text.substr(0, slash)) : 0;
+  const auto added = parse_number<std::uint64_t>(ranked ? text.substr(slash + 1) : text);
+  if (priority && added) return TaskTable::Rank(-std::int64_t{*priority}, Revision(*added));
+  if (text.empty()) return TaskTable::Rank(INT64_MIN, Revision());
+  return failed(Code::kRejected, R"("after" must be the "next" of the previous page)");
+}
+
+// `state` is a TaskFilter.
+Result<Document> filtered_tasks(Context& context, bool as_documents) {
   const Result<TaskFilter> filter = read_task_filter(context.query.state);
   if (!filter) return std::unexpected(filter.error());
-  const Result<std::uint64_t> after = context.after_number();
+  const Result<TaskTable::Rank> after = parse_task_position(context.query.after);
   if (!after) return std::unexpected(after.error());
   const TaskTable& tasks = context.swarm.tasks;
   const bool wants_ended = filter->wants_stage("done") || filter->wants_stage("cancelled");
+  const auto& by_age = tasks.by_age();
+  using Aged = std::pair<const Revision, std::string>;
+  const Overload id_of{
+      [](const Aged& entry) -> const std::string& { return entry.second; },
+      [&](const TaskTable::Rank& rank) -> const std::string& { return by_age.at(rank.second); }};
+  const Overload position_of{[](const Aged& entry) { return std::to_string(entry.first.value()); },
+                             [](const TaskTable::Rank& rank) {
+                               return fmt::format("{}/{}", -rank.first, rank.second.value());
+                             }};
   const auto scan = [&](auto at, const auto& end) {
     Json::Array items;
     for (std::size_t bytes = 0; at != end; ++at) {
       if (items.size() == context.limit() || bytes > limits::kChunkBytes ||
           ++context.scanned > kTasksPerScan)
-        return page(std::move(items), std::to_string(std::prev(at)->first.value()));
-      const std::string& id = at->second;
+        return page(std::move(items), position_of(*std::prev(at)));
+      const std::string& id = id_of(*at);
       if (!context.wants_name(id) || (!wants_ended && !tasks.active().contains(id))) continue;
       const std::optional<Task> task = visible_task(context, id);
       if (!task) continue;
@@ -162,8 +184,9 @@ Result<Document> tasks_by_age(Context& context, bool as_documents) {
     }
     return page(std::move(items), "");
   };
-  const auto& by_age = tasks.by_age();
-  const Revision last(*after);
+  if (const auto& ranks = tasks.by_priority(!wants_ended); filter->by_priority)
+    return scan(ranks.upper_bound(*after), ranks.end());
+  const Revision last = after->second;
   if (!filter->newest_first) return scan(by_age.upper_bound(last), by_age.end());
   return scan(std::make_reverse_iterator(last ? by_age.lower_bound(last) : by_age.end()),
               by_age.rend());
@@ -238,11 +261,11 @@ Result<Document> task_page(Context& context) {
 }
 
 Result<Document> task_search(Context& context) {
-  return tasks_by_age(context, /*as_documents=*/false);
+  return filtered_tasks(context, /*as_documents=*/false);
 }
 
 Result<Document> task_list(Context& context) {
-  return tasks_by_age(context, /*as_documents=*/true);
+  return filtered_tasks(context, /*as_documents=*/true);
 }
 
 // `match` is the task. Only unfinished tasks count as dependents.

@@ -20,11 +20,15 @@ std::optional<Task> TaskTable::find(const std::string& id) const {
   return ended ? std::optional(*std::move(ended)) : std::nullopt;
 }
 
-Revision TaskTable::added_at(const std::string& id) const {
+std::int64_t TaskTable::stored_number(const std::string& id, std::string_view name) const {
   const RecordPtr record = ledger_.find(task_key(id));
   const Register* const document = register_in(record.get());
-  if (document == nullptr) return {};
-  return Revision(parse_number<std::uint64_t>(member_text(document->bytes, "added")).value_or(0));
+  if (document == nullptr) return 0;
+  return parse_number<std::int64_t>(member_text(document->bytes, name)).value_or(0);
+}
+
+Revision TaskTable::added_at(const std::string& id) const {
+  return Revision(static_cast<std::uint64_t>(stored_number(id, "added")));
 }
 
 bool TaskTable::is_open(const std::string& id) const {
@@ -86,12 +90,15 @@ void TaskTable::note_read(const std::string& id) {
 
 void TaskTable::note_kept(const Task& task) {
   by_age_.emplace(task.added, task.id);
+  ranks_.insert(rank_of(task));
   if (task.state == TaskState::kDone) done_.insert(task.id);
 }
 
 void TaskTable::note_deleted(const std::string& id) {
   done_.erase(id);
-  by_age_.erase(added_at(id));
+  const Revision added = added_at(id);
+  by_age_.erase(added);
+  ranks_.erase({-stored_number(id, "priority"), added});
 }
 
 void TaskTable::enqueue(const Task& task, Instant not_before) {
@@ -121,6 +128,7 @@ Task& TaskTable::remember(Task task) {
   task.body.reset();
   for (const std::string& dependency : task.after) pin(dependency);
   if (task.state == TaskState::kDead) ++dead_count_;
+  active_ranks_.insert(rank_of(task));
   const std::string id = task.id;
   return active_.emplace(id, std::move(task)).first->second;
 }
@@ -133,6 +141,15 @@ void TaskTable::mark_dead(Task& task, const AgentId& by, Instant stopped_at) {
   task.retry_wall_millis = 0;
   ++dead_count_;
   step_.count("tasks_dead");
+}
+
+void TaskTable::set_priority(Task& task, std::int32_t priority) {
+  const Rank before = rank_of(task);
+  task.priority = priority;
+  for (std::set<Rank>* ranks : {&ranks_, &active_ranks_}) {
+    ranks->erase(before);
+    ranks->insert(rank_of(task));
+  }
 }
 
 void TaskTable::mark_open(Task& task) {
@@ -148,6 +165,7 @@ void TaskTable::mark_open(Task& task) {
 Task TaskTable::mark_ended(const std::string& id, TaskState state, const AgentId& by) {
   Task task = std::move(active_.extract(id).mapped());
   if (task.state == TaskState::kDead) --dead_count_;
+  active_ranks_.erase(rank_of(task));
   task.state = state;
   task.ended_by = by;
   task.ended_wall_millis = step_.wall_millis();
@@ -261,6 +279,8 @@ void TaskTable::clear() {
   ended_ = {};
   done_.clear();
   by_age_.clear();
+  ranks_.clear();
+  active_ranks_.clear();
   blocked_.clear();
   trees_ = {};
 }

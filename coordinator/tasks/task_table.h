@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "coordinator/claims/claim_service.h"
@@ -34,6 +35,7 @@ inline constexpr Millis kWaitLease{10'000};
 class TaskTable {
  public:
   using Tasks = std::map<std::string, Task, std::less<>>;
+  using Rank = std::pair<std::int64_t, Revision>;  // the negated priority, and the key in by_age()
 
   TaskTable(StepContext& step, Ledger& ledger, const ClaimService& claims)
       : step_(step), ledger_(ledger), claims_(claims) {}
@@ -45,6 +47,10 @@ class TaskTable {
   [[nodiscard]] EndedTasks& ended() { return ended_; }
   // The ids of all retained tasks, by the revision that added each.
   [[nodiscard]] const std::map<Revision, std::string>& by_age() const { return by_age_; }
+  // The active tasks, or all that are retained.
+  [[nodiscard]] const std::set<Rank>& by_priority(bool only_active) const {
+    return only_active ? active_ranks_ : ranks_;
+  }
   [[nodiscard]] std::size_t dead_count() const { return dead_count_; }
   [[nodiscard]] bool is_done(const std::string& id) const { return done_.contains(id); }
   // A pinned task is retained after it has ended. Pins are counted, and a clear removes them.
@@ -85,6 +91,8 @@ class TaskTable {
   Task& remember(Task task);
   // Takes the task out of the queue until it is retried by hand.
   void mark_dead(Task& task, const AgentId& by, Instant stopped_at);
+  // Of an active task. The caller changes it in the queue.
+  void set_priority(Task& task, std::int32_t priority);
   // Reverses mark_dead(), and resets the task's attempts.
   void mark_open(Task& task);
   // Removes an active task, but not from the queue, and returns it.
@@ -110,6 +118,9 @@ class TaskTable {
   void clear();
 
  private:
+  [[nodiscard]] static Rank rank_of(const Task& task) { return {-task.priority, task.added}; }
+  // A number in the task's record, or 0.
+  [[nodiscard]] std::int64_t stored_number(const std::string& id, std::string_view name) const;
   // All records of the node's tree are kept from the first call to the last release.
   void keep_tree(TaskNode& node);
   void release_tree(TaskNode& node);
@@ -124,6 +135,8 @@ class TaskTable {
   EndedTasks ended_;            // active tasks and waits pin those whose results they may need
   std::set<std::string> done_;  // all retained tasks that are done
   std::map<Revision, std::string> by_age_;
+  std::set<Rank> ranks_;
+  std::set<Rank> active_ranks_;
   std::vector<std::string> blocked_;  // see take_changed()
 };
 

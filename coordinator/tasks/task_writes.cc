@@ -322,7 +322,7 @@ Outcome TaskWrites::change(const Session& session, Task& task, const TaskReport&
     return ledger_.refusal(key, Code::kConflict, Reason::kNone,
                            fmt::format("the task '{}' is {}; only a waiting task can be changed",
                                        task.id, slot.aside ? "dead" : "held by a worker"));
-  task.priority = static_cast<std::int32_t>(wanted.priority.value_or(task.priority));
+  table_.set_priority(task, static_cast<std::int32_t>(wanted.priority.value_or(task.priority)));
   if (!wanted.not_before_wall_millis && !wanted.delay_millis)
     return commit_change(task, slot.not_before, author);
   const std::int64_t delay = wanted.delay_millis.value_or(0);

@@ -68,7 +68,7 @@ Result<TaskFilter> read_task_filter(std::string_view json) {
   TaskFilter filter;
   for (const Status& read :
        {fields.only({"stage", "of", "title", "search", "why", "group", "needs", "by",
-                     "newest_first", "bodies"}),
+                     "newest_first", "by_priority", "bodies"}),
         fields.read_names("stage", 0, kStageNames.size(), check_stage_name, filter.stage),
         fields.read_text("of", kTextBytes, filter.of),
         fields.read_text("title", kTextBytes, filter.title),
@@ -78,6 +78,7 @@ Result<TaskFilter> read_task_filter(std::string_view json) {
         fields.read_text("needs", kTextBytes, filter.needs),
         fields.read_text("by", kTextBytes, filter.by),
         fields.read_flag("newest_first", filter.newest_first),
+        fields.read_flag("by_priority", filter.by_priority),
         fields.read_flag("bodies", filter.bodies)})
     if (!read) return std::unexpected(read.error());
   return filter;

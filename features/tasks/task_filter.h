@@ -22,7 +22,8 @@ struct TaskFilter {
   std::string needs;  // one of the task's capabilities
   std::string by;     // also matches the agent's instances
   bool newest_first = false;
-  bool bodies = true;  // whether to list bodies, results and the output of failures
+  bool by_priority = false;  // highest first, and then oldest first
+  bool bodies = true;        // whether to list bodies, results and the output of failures
 
   [[nodiscard]] bool wants_stage(std::string_view name) const;
   [[nodiscard]] bool matches(const Task& task, std::string_view its_stage) const;

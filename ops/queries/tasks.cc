@@ -71,11 +71,11 @@ void copy_members(const Record* from, Json& task) {
   }
 }
 
-// Fetches the bodies and results that are detached, or all of them.
-Status fetch_members(ClientExecutor& executor, Json::Array& tasks, bool all) {
+// Fetches the bodies and results that are detached.
+Status fetch_members(ClientExecutor& executor, Json::Array& tasks) {
   std::map<Key, Json*> incomplete;
   for (Json& task : tasks)
-    if (all || task.find("body_detached") != nullptr || task.find("result_detached") != nullptr)
+    if (task.find("body_detached") != nullptr || task.find("result_detached") != nullptr)
       incomplete.emplace(task_key(Arguments(task).text("id")), &task);
   while (!incomplete.empty()) {
     GetQuery query;
@@ -156,6 +156,9 @@ Result<Json::Array> list_task_tree(ClientExecutor& executor, const Arguments& ar
 std::string task_filter_text(const Arguments& arguments) {
   Json filter = Json::object({{"newest_first", arguments.text("order") == "newest"},
                               {"bodies", arguments.flag("bodies")}});
+  // A task whose priority changes between two pages can be missed, so a whole list goes by age.
+  if (arguments.text("order") == "priority" && arguments.has("limit"))
+    filter.set("by_priority", true);
   // "task_page" calls the stage "state".
   const std::vector<std::string> stages =
       arguments.texts(arguments.has("state") ? "state" : "stage");
@@ -167,23 +170,18 @@ std::string task_filter_text(const Arguments& arguments) {
 
 Result<Json::Array> list_tasks(ClientExecutor& executor, const Arguments& arguments) {
   const bool by_priority = arguments.text("order") == "priority";
-  // That order needs all the tasks, but not their bodies.
-  const bool bodies_later = by_priority && arguments.has("limit") && arguments.flag("bodies");
-  Arguments listed = arguments;
-  if (bodies_later) listed.set("bodies", false);
-  const std::string text = task_filter_text(listed);
+  const std::string text = task_filter_text(arguments);
   const Result<TaskFilter> filter = read_task_filter(text);
   if (!filter) return std::unexpected(filter.error());
   const std::size_t limit = arguments.has("limit") ? arguments.natural("limit") : SIZE_MAX;
-  Result<Json::Array> tasks = filter_at_coordinator(executor, text, by_priority ? SIZE_MAX : limit);
+  Result<Json::Array> tasks = filter_at_coordinator(executor, text, limit);
   // A swarm that does not exist has no tasks.
   if (!tasks) return tasks.error().code == Code::kNotFound ? Json::Array() : tasks;
   std::ranges::sort(*tasks, {}, [&](const Json& task) {
     return std::pair(by_priority ? -task_number(task, "priority") : 0, task_number(task, "added"));
   });
   if (filter->newest_first) std::ranges::reverse(*tasks);
-  tasks->resize(std::min(tasks->size(), limit));
-  if (Status fetched = fetch_members(executor, *tasks, bodies_later); !fetched)
+  if (Status fetched = fetch_members(executor, *tasks); !fetched)
     return std::unexpected(fetched.error());
   return tasks;
 }
