@@ -21,6 +21,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -85,6 +86,10 @@ class RequestClient {
   [[nodiscard]] Result<Outcome> write(std::vector<Entry> entries, std::int64_t timeout_millis,
                                       const std::optional<Cursor>& seen = std::nullopt,
                                       MutationKind kind = MutationKind::kPlain);
+  // Like a write() of each entry in turn, but hundreds share a round trip. Passes each outcome to
+  // `take`, in order. After an error, the entries without an outcome may or may not be applied.
+  [[nodiscard]] Status write_each(std::span<const Entry> entries, std::int64_t timeout_millis,
+                                  const std::function<void(const Entry&, const Outcome&)>& take);
   // Reads the source, and returns what to put: the value itself, or the stub of a large one, which
   // it has uploaded. Here and below, the timeout applies to each message.
   [[nodiscard]] Result<Register> store_value(const Key& key, ValueSource source,
@@ -177,6 +182,9 @@ class RequestClient {
   struct DeltaPull;
   explicit RequestClient(std::unique_ptr<Parts> parts);
   [[nodiscard]] Result<Delta> pull_delta(DeltaPull& pull, const Cursor& since, Revision base);
+  // Returns the final outcomes of the first entries; perhaps of none.
+  [[nodiscard]] Result<std::vector<Outcome>> write_together(std::span<const Entry> entries,
+                                                            std::int64_t timeout_millis);
   // Uploads the large values that the entries put, and leaves their stubs.
   [[nodiscard]] Status store_large_values(std::vector<Entry>& entries, std::int64_t timeout_millis);
   std::unique_ptr<Parts> parts_;

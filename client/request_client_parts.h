@@ -15,6 +15,7 @@
 #include "client/request_client.h"
 #include "protocol/messages/realtime.h"
 #include "protocol/messages/rounds.h"
+#include "protocol/messages/writes.h"
 #include "protocol/rounds/round_time.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
@@ -94,6 +95,11 @@ struct RequestClient::Parts {
     }
   }
 
+  // The next write, whose entries are sealed. For `seen`, see write().
+  [[nodiscard]] Mutation next_mutation(std::vector<Entry> entries,
+                                       const std::optional<Cursor>& seen);
+  // Signs the mutations.
+  [[nodiscard]] Submit submit(std::vector<Mutation> mutations) const;
   [[nodiscard]] Hello hello(const AgentId& acts_for);
   // Returns nothing if the coordinator has other bytes for this upload than the source has.
   [[nodiscard]] Result<std::optional<Stub>> upload(const Key& key, ValueSource& chunks,

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/limits.h"
 #include "client/request_client_parts.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/writes.h"
@@ -15,6 +17,42 @@
 #include "resolver/returned_value.h"
 
 namespace waggle {
+
+Mutation RequestClient::Parts::next_mutation(std::vector<Entry> entries,
+                                             const std::optional<Cursor>& seen) {
+  Mutation mutation;
+  mutation.incarnation = incarnation;
+  mutation.seq = last.next();
+  const bool earlier = seen && (seen->epoch != known.epoch || seen->revision < known.revision);
+  const Cursor& speaks_of = earlier ? *seen : known;
+  mutation.context.epoch = speaks_of.epoch;
+  mutation.context.seen = speaks_of.revision;
+  // An earlier state need not hold what this client wrote since.
+  if (last && !earlier) mutation.context.own_through = {{incarnation, last}};
+  mutation.hlc = stamp();
+  mutation.entries = std::move(entries);
+  for (const auto& [hash, began] : std::exchange(uploads_began, {}))
+    for (const Entry& entry : mutation.entries)
+      if (const std::optional<Stub> stub = stub_of(entry.op); stub && stub->hash == hash)
+        mutation.hlc = std::min(mutation.hlc, began);
+  mutation.fence = fence;
+  mutation.attempt = task_attempt;
+  return mutation;
+}
+
+Submit RequestClient::Parts::submit(std::vector<Mutation> mutations) const {
+  if (signing_key)
+    for (Mutation& mutation : mutations)
+      sign_puts([&](std::string_view bytes) { return signing_key->sign(bytes); }, swarm, signer,
+                mutation);
+  Submit message;
+  message.session = talk.session();
+  message.epoch = talk.welcome().epoch;
+  if (const Mutation& first = mutations.front(); first.seq > Seq(1))
+    message.confirmed = {{first.incarnation, Seq(first.seq.value() - 1)}};
+  message.mutations = std::move(mutations);
+  return message;
+}
 
 Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t timeout_millis,
                                      const std::optional<Cursor>& seen, MutationKind kind) {
@@ -26,23 +64,7 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
   Result<std::vector<Entry>> sealed = p.sealing.seal(std::move(entries));
   if (!sealed) return std::unexpected(std::move(sealed.error()));
   const Instant deadline = p.until(timeout_millis);
-  Mutation mutation;
-  mutation.incarnation = p.incarnation;
-  mutation.seq = p.last.next();
-  const bool earlier = seen && (seen->epoch != p.known.epoch || seen->revision < p.known.revision);
-  const Cursor& speaks_of = earlier ? *seen : p.known;
-  mutation.context.epoch = speaks_of.epoch;
-  mutation.context.seen = speaks_of.revision;
-  // An earlier state need not hold what this client wrote since.
-  if (p.last && !earlier) mutation.context.own_through = {{p.incarnation, p.last}};
-  mutation.hlc = p.stamp();
-  mutation.entries = *std::move(sealed);
-  for (const auto& [hash, began] : std::exchange(p.uploads_began, {}))
-    for (const Entry& entry : mutation.entries)
-      if (const std::optional<Stub> stub = stub_of(entry.op); stub && stub->hash == hash)
-        mutation.hlc = std::min(mutation.hlc, began);
-  mutation.fence = p.fence;
-  mutation.attempt = p.task_attempt;
+  Mutation mutation = p.next_mutation(*std::move(sealed), seen);
   mutation.kind = kind;
 
   std::optional<Outcome> answer;
@@ -55,16 +77,7 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
     // Safety: it does not change once the coordinator may have the write.
     if (asking.sendings == 0 && mutation.context.epoch == p.talk.welcome().epoch)
       mutation.context.heard = p.heard_of();
-    if (p.signing_key)
-      sign_puts([&](std::string_view bytes) { return p.signing_key->sign(bytes); }, p.swarm,
-                p.signer, mutation);
-    Submit submit;
-    submit.session = p.talk.session();
-    submit.epoch = p.talk.welcome().epoch;
-    if (mutation.seq > Seq(1))
-      submit.confirmed = {{mutation.incarnation, Seq(mutation.seq.value() - 1)}};
-    submit.mutations = {mutation};
-    return submit;
+    return p.submit({mutation});
   };
   const auto on_outcome = [&](const Outcome& outcome, Epoch epoch) {
     ++asking.answers;
@@ -152,6 +165,75 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
       fmt::format("unknown: the write was sent to {} and not answered {}; it may or "
                   "may not be applied, so read before you write it again",
                   p.talk.name(), p.talk.ended() ? "(" + p.talk.ended()->text + ")" : "in time"));
+}
+
+// write() deals with every obstacle, so it takes the entry at which a batch has stopped. That entry
+// keeps its sequence number, so it applies once even if the batch was sent twice.
+Status RequestClient::write_each(std::span<const Entry> entries, std::int64_t timeout_millis,
+                                 const std::function<void(const Entry&, const Outcome&)>& take) {
+  const auto give_up = [this](Error error) {
+    parts_->renew_writer();
+    return std::unexpected(std::move(error));
+  };
+  while (!entries.empty()) {
+    const Result<Outcome> first = write({entries.front()}, timeout_millis);
+    if (!first) return give_up(first.error());
+    if (!first->final() && first->code != Code::kDuplicate)
+      return give_up({first->code, first->text});
+    take(entries.front(), *first);
+    entries = entries.subspan(1);
+    const Result<std::vector<Outcome>> outcomes = write_together(entries, timeout_millis);
+    if (!outcomes) return give_up(outcomes.error());
+    for (const auto& [entry, outcome] : std::views::zip(entries, *outcomes)) take(entry, outcome);
+    entries = entries.subspan(outcomes->size());
+  }
+  return {};
+}
+
+Result<std::vector<Outcome>> RequestClient::write_together(std::span<const Entry> entries,
+                                                           std::int64_t timeout_millis) {
+  Parts& p = *parts_;
+  std::vector<Mutation> mutations;
+  std::size_t bytes = 0;
+  for (const Entry& entry : entries | std::views::take(limits::kWindow / 2)) {
+    if (is_large_put(entry.op) || !check_entries({entry})) break;
+    Result<std::vector<Entry>> sealed = p.sealing.seal({entry});
+    if (!sealed) break;
+    Mutation mutation = p.next_mutation(*std::move(sealed), std::nullopt);
+    mutation.seq = Seq(mutation.seq.value() + mutations.size());
+    mutation.context.heard = p.heard_of();
+    bytes += wire_size(mutation);
+    if (bytes > limits::kGroupBytes) break;
+    mutations.push_back(std::move(mutation));
+  }
+  std::vector<Outcome> outcomes;
+  if (mutations.empty()) return outcomes;
+  Conversation::Asking asking;
+  asking.build = [&] {
+    return p.submit({mutations.begin() + std::ssize(outcomes), mutations.end()});
+  };
+  asking.take = [&](const Message& message) {
+    const auto* reply = get_if<SubmitResult>(&message);
+    if (reply == nullptr) return Conversation::heard_later(message, asking);
+    std::vector<MutationResult> results;
+    for (const MutationResult& run : reply->results) expand_run(run, results);
+    for (MutationResult& result : results) {
+      if (result.incarnation != p.incarnation || result.seq != p.last.next()) continue;
+      if (!result.outcome.final() && result.outcome.code != Code::kDuplicate)
+        return Conversation::Heard::kAnswer;
+      p.last = result.seq;
+      p.learn({reply->epoch, result.outcome.revision});
+      outcomes.push_back(p.sealing.open(std::move(result.outcome)));
+      if (outcomes.size() == mutations.size()) return Conversation::Heard::kAnswer;
+    }
+    return Conversation::Heard::kNothing;
+  };
+  if (!p.talk.ask(asking, p.until(timeout_millis)))
+    return failed(Code::kTimeout,
+                  fmt::format("unknown: {} writes were sent to {} and not answered; "
+                              "they may or may not be applied",
+                              mutations.size(), p.talk.name()));
+  return outcomes;
 }
 
 Result<std::optional<EphemeralRefusal>> RequestClient::write_ephemeral(

@@ -11,9 +11,11 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "base/limits.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
@@ -44,8 +46,10 @@ class Reseal {
     Status going;
     const Status read =
         each_record(client_, glob_, client_options(config_), [&](const Change& change) {
-          if (going) going = reseal(change);
+          if (going) going = reseal(change, 1);
+          if (going && queued_bytes_ >= limits::kGroupBytes) going = write_queued();
         });
+    if (going && read) going = write_queued();
     return going ? read : going;
   }
 
@@ -79,6 +83,12 @@ class Reseal {
   [[nodiscard]] std::uint64_t resealed() const { return resealed_; }
 
  private:
+  struct Attempt {
+    int number;
+    std::optional<std::uint64_t> old_key;  // these two are fingerprints
+    std::uint64_t new_key;
+  };
+
   static constexpr const char* kHidden =
       "; the access rules hide keys from you, which may still need an older group key";
 
@@ -98,54 +108,83 @@ class Reseal {
     });
   }
 
-  Status reseal(Change read) {
-    for (int attempt = 1;; ++attempt) {
-      if (!read.record || !read.record->live()) return {};
-      const GroupKey* with = keys_->sealing(read.key.value());
-      const auto* value = std::get_if<Register>(&*read.record->value);
-      std::optional<std::uint64_t> sealed_with;
-      if (value != nullptr && value->content == ContentType::kSealed)
-        sealed_with = note_of(*value).fingerprint;
-      if (const std::optional<Stub> stub = stub_of(value);
-          stub && stub->content == ContentType::kSealed) {
-        const Result<std::string> chunk =
-            client_.fetcher(read.key, *stub, config_.timeout_millis)(0);
-        if (!chunk) return to_status(chunk);
-        // The first segment follows its length.
-        sealed_with =
-            note_of({ContentType::kSealed, chunk->substr(sizeof(std::uint64_t))}).fingerprint;
-      }
-      if (with == nullptr || sealed_with == with->sealing.fingerprint() ||
-          in_conflict_.contains(read.key)) {
-        if (sealed_with) ++used_[*sealed_with];
-        return {};
-      }
-      const RecordPtr opened = keys_->open(swarm_, read.key, read.record);
-      const Register& plain =
-          std::get<Register>(*opened->value);  // or a note why it is not to be had
-      std::string why = why_left(*read.record, plain);
-      if (why.empty()) {
-        const Result<Outcome> outcome = write(read, plain, with->sealing);
-        if (!outcome) return std::unexpected(outcome.error());
-        if (exit_code(outcome->code) == 0) {
-          ++resealed_;
-          ++used_[with->sealing.fingerprint()];
-          return {};
-        }
-        why = outcome->text;
-        if (outcome->conflict == ConflictKind::kVersionMismatch && attempt < kAttemptsMax) {
-          Result<QueryResult> again =
-              client_.query(GetQuery{{read.key}, {}}, config_.timeout_millis);
-          if (!again) return std::unexpected(std::move(again.error()));
-          if (again->changes.empty()) return {};
-          read = std::move(again->changes.front());
-          continue;
-        }
-      }
+  Status reseal(const Change& read, int attempt) {
+    if (!read.record || !read.record->live()) return {};
+    const GroupKey* with = keys_->sealing(read.key.value());
+    const auto* value = std::get_if<Register>(&*read.record->value);
+    std::optional<std::uint64_t> sealed_with;
+    if (value != nullptr && value->content == ContentType::kSealed)
+      sealed_with = note_of(*value).fingerprint;
+    if (const std::optional<Stub> stub = stub_of(value);
+        stub && stub->content == ContentType::kSealed) {
+      const Result<std::string> chunk = client_.fetcher(read.key, *stub, config_.timeout_millis)(0);
+      if (!chunk) return to_status(chunk);
+      // The first segment follows its length.
+      sealed_with =
+          note_of({ContentType::kSealed, chunk->substr(sizeof(std::uint64_t))}).fingerprint;
+    }
+    if (with == nullptr || sealed_with == with->sealing.fingerprint() ||
+        in_conflict_.contains(read.key)) {
       if (sealed_with) ++used_[*sealed_with];
-      leave(read.key, why);
       return {};
     }
+    const RecordPtr opened = keys_->open(swarm_, read.key, read.record);
+    const Register& plain =
+        std::get<Register>(*opened->value);  // or a note why it is not to be had
+    std::string why = why_left(*read.record, plain);
+    const Attempt made{attempt, sealed_with, with->sealing.fingerprint()};
+    if (!why.empty()) return skip(read.key, made, why);
+    const std::optional<Stub> large = stub_of(&plain);
+    Result<Register> sealed =
+        large ? reseal_large(read.key, *large) : with->sealing.seal(swarm_, read.key, plain);
+    if (!sealed && sealed.error().code == Code::kTimeout) return to_status(sealed);
+    if (!sealed && sealed.error().code == Code::kStale)
+      return retry(read.key, made, sealed.error().text);
+    if (!sealed) return skip(read.key, made, sealed.error().text);
+    // An upload must not wait long for its write.
+    queued_bytes_ += large ? limits::kGroupBytes : sealed->bytes.size();
+    attempts_.insert_or_assign(read.key, made);
+    queued_.push_back({read.key, ExpectVersion{read.record->version},
+                       PutOp{sealed->content, std::move(sealed->bytes)}, read.record->metadata});
+    return {};
+  }
+
+  Status write_queued() {
+    Status going;
+    while (going && !queued_.empty()) {
+      queued_bytes_ = 0;
+      std::vector<std::pair<Key, Outcome>> outcomes;
+      going = client_.write_each(std::exchange(queued_, {}), config_.timeout_millis,
+                                 [&](const Entry& entry, const Outcome& outcome) {
+                                   outcomes.emplace_back(entry.key, outcome);
+                                 });
+      for (const auto& [key, outcome] : outcomes) {
+        const Attempt made = attempts_.extract(key).mapped();
+        if (exit_code(outcome.code) == 0) {
+          ++resealed_;
+          ++used_[made.new_key];
+        } else if (going) {
+          going = outcome.conflict == ConflictKind::kVersionMismatch
+                      ? retry(key, made, outcome.text)
+                      : skip(key, made, outcome.text);
+        }
+      }
+    }
+    return going;
+  }
+
+  // The key has changed since it was read.
+  Status retry(const Key& key, const Attempt& made, const std::string& why) {
+    if (made.number == kAttemptsMax) return skip(key, made, why);
+    const Result<QueryResult> again = client_.query(GetQuery{{key}, {}}, config_.timeout_millis);
+    if (!again || again->changes.empty()) return to_status(again);
+    return reseal(again->changes.front(), made.number + 1);
+  }
+
+  Status skip(const Key& key, const Attempt& made, const std::string& why) {
+    if (made.old_key) ++used_[*made.old_key];
+    leave(key, why);
+    return {};
   }
 
   // Empty: it can be sealed anew.
@@ -169,24 +208,6 @@ class Reseal {
     });
   }
 
-  Result<Outcome> write(const Change& read, const Register& plain, const SealingKey& with) {
-    const std::optional<Stub> stub = stub_of(&plain);
-    Result<Register> sealed =
-        stub ? reseal_large(read.key, *stub) : with.seal(swarm_, read.key, plain);
-    if (!sealed && sealed.error().code == Code::kTimeout) return std::unexpected(sealed.error());
-    if (!sealed) {
-      Outcome skipped;
-      skipped.code = sealed.error().code;
-      skipped.text = sealed.error().text;
-      if (skipped.code == Code::kStale) skipped.conflict = ConflictKind::kVersionMismatch;
-      return skipped;
-    }
-    return client_.write(
-        {Entry{read.key, ExpectVersion{read.record->version},
-               PutOp{sealed->content, std::move(sealed->bytes)}, read.record->metadata}},
-        config_.timeout_millis);
-  }
-
   void leave(const Key& key, const std::string& why) {
     ++left_count_;
     Json one;
@@ -201,6 +222,9 @@ class Reseal {
   const SwarmId swarm_;
   const GroupKeysPtr keys_;
   RequestClient& client_;
+  std::vector<Entry> queued_;
+  std::size_t queued_bytes_ = 0;
+  std::map<Key, Attempt> attempts_;  // of the queued writes
   std::set<Key> in_conflict_;
   std::uint64_t resealed_ = 0;
   std::map<std::uint64_t, std::uint64_t> used_;  // how many values have which key, when it is done

@@ -1,6 +1,7 @@
 #include "ops/executor/client_executor.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -141,6 +142,25 @@ Result<Reply> ClientExecutor::commit(std::vector<Entry> entries, Json subject) {
   const Result<Outcome> outcome = client_.write(std::move(entries), options_.timeout_millis);
   if (outcome) observed_.add_written(std::move(writes), *outcome);
   return outcome_reply(std::move(subject), outcome);
+}
+
+Status ClientExecutor::commit_each(std::span<const Entry> entries,
+                                   const std::function<void(const Entry&, const Reply&)>& take) {
+  const auto fence_of = [this](const Entry& entry) {
+    return fences_ ? fences_({entry}).value_or(FenceToken()) : FenceToken();
+  };
+  const auto note = [&](const Entry& entry, const Outcome& outcome) {
+    observed_.add_written(writes_of({entry}), outcome);
+    take(entry, *outcome_reply({}, outcome));
+  };
+  for (const auto fenced : entries | std::views::chunk_by([&](const Entry& a, const Entry& b) {
+                             return fence_of(a) == fence_of(b);
+                           })) {
+    if (fences_) client_.write_under(fence_of(fenced.front()));
+    if (Status written = client_.write_each(fenced, options_.timeout_millis, note); !written)
+      return written;
+  }
+  return {};
 }
 
 Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& command) {

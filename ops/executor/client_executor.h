@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -68,6 +69,9 @@ class ClientExecutor {
   [[nodiscard]] Result<Reply> run_command(const Request& request);
   // Commits the entries and replies with `subject` followed by the outcome.
   [[nodiscard]] Result<Reply> commit(std::vector<Entry> entries, Json subject = {});
+  // Commits each entry by itself, in few round trips; see RequestClient::write_each().
+  [[nodiscard]] Status commit_each(std::span<const Entry> entries,
+                                   const std::function<void(const Entry&, const Reply&)>& take);
   // What the current request has read and written; execute() adds it to the reply.
   [[nodiscard]] Observed& observed() { return observed_; }
 

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -73,10 +74,31 @@ Result<std::string> commit_undo(const CommitObject& commit, const RevertPlan& pl
                             object.front().key.value(), reply.error().text));
 }
 
+// Commits the deletions and puts that depend on nothing else, and removes them from `objects`.
+// Those that are refused stay, for commit_plan() to explain.
+Status commit_plain_undos(ClientExecutor& executor, std::vector<ObjectWrite>& objects) {
+  std::vector<Entry> plain;
+  for (const ObjectWrite& object : objects) {
+    const Entry& entry = object.front();
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (!is_own_key(entry.key.value()) &&
+        (put != nullptr ? put->content < ContentType::kSealed
+                        : std::holds_alternative<DeleteOp>(entry.op)))
+      plain.push_back(entry);
+  }
+  std::set<Key> done;
+  const Status sent = executor.commit_each(plain, [&](const Entry& entry, const Reply& reply) {
+    if (reply.ok()) done.insert(entry.key);
+  });
+  std::erase_if(objects, [&](const ObjectWrite& one) { return done.contains(one.front().key); });
+  if (sent || sent.error().code == Code::kRejected || sent.error().code == Code::kDenied) return {};
+  return failed(sent.error().code,
+                "the revert stopped; run it again to finish: " + sent.error().text);
+}
+
 // Undoing one move can depend on undoing another, so refused objects with several keys are tried
 // again for as long as others succeed.
-Status commit_plan(const CommitObject& commit, RevertPlan& plan) {
-  std::vector<ObjectWrite> objects = undo_writes(plan);
+Status commit_plan(const CommitObject& commit, RevertPlan& plan, std::vector<ObjectWrite> objects) {
   for (bool progress = true; std::exchange(progress, false);) {
     std::vector<ObjectWrite> refused;
     for (ObjectWrite& object : objects) {
@@ -126,7 +148,10 @@ Result<Reply> call_revert(ClientExecutor& executor, const Request& request) {
   const auto commit = [&](const ObjectWrite& object) {
     return dry_run ? trial.check(object) : commit_with_latest_shares(executor, *plan, object);
   };
-  if (const Status done = commit_plan(commit, *plan); !done) return std::unexpected(done.error());
+  std::vector<ObjectWrite> objects = undo_writes(*plan);
+  Status done = dry_run ? Status() : commit_plain_undos(executor, objects);
+  if (done) done = commit_plan(commit, *plan, std::move(objects));
+  if (!done) return std::unexpected(done.error());
   Reply reply = revert_reply(plan->keys, dry_run);
   add_last_commit(reply.body, executor.observed());
   return reply;

@@ -191,23 +191,24 @@ Result<Reply> write_to_matching(ClientExecutor& executor, const Request& request
     const Arguments task(item);
     in_order.emplace(cancels ? ~task.natural("added") : task.natural("added"), task.text("id"));
   }
-  Json::Array changed;
-  std::optional<Error> error;
+  std::vector<Entry> writes;
   for (const auto& [place, id] : in_order) {
     write.key = task_key(id);
-    const Result<Reply> reply = executor.commit({write});
-    if (reply && reply->ok()) {
-      changed.emplace_back(id);
-      continue;
-    }
-    // It may have been retried or have ended since the listing.
-    if (reply && ((reply->code == Code::kConflict && !cancels) ||
-                  Arguments(reply->body).text("reason") == to_text(Reason::kClosed)))
-      continue;
-    error = reply ? Error{reply->code, reply->message} : reply.error();
-    if (error->code != Code::kDenied && error->code != Code::kConflict)
-      break;  // the next may succeed
+    writes.push_back(write);
   }
+  Json::Array changed;
+  std::optional<Error> error;
+  const Status sent = executor.commit_each(writes, [&](const Entry& entry, const Reply& reply) {
+    // It may have been retried or have ended since the listing.
+    const bool needless =
+        (reply.code == Code::kConflict && !cancels) ||
+        (!reply.ok() && Arguments(reply.body).text("reason") == to_text(Reason::kClosed));
+    if (reply.ok())
+      changed.emplace_back(task_id_of(entry.key.value()));
+    else if (!needless)
+      error = Error{reply.code, reply.message};
+  });
+  if (!sent) error = sent.error();
   if (error)
     return failed(error->code,
                   fmt::format("{} ({} of {} tasks were {}{})", error->text, changed.size(),

@@ -9,7 +9,7 @@
 namespace waggle::gateway::http {
 namespace {
 
-// A RequestClient sends one mutation at a time, and waits for its outcome.
+// A RequestClient sends consecutive mutations, starting with the first that has no outcome.
 class StableWriterPort final : public MessagePort {
  public:
   StableWriterPort(std::unique_ptr<MessagePort> port, StableWriter& writer)
@@ -32,14 +32,15 @@ class StableWriterPort final : public MessagePort {
       writer_.stored = chunk->applied;
     const auto* original = get_if<SubmitResult>(received);
     if (original == nullptr) return message;
-    SubmitResult reply = *original;
+    SubmitResult reply{original->session, original->epoch, {}};
+    for (const MutationResult& run : original->results) expand_run(run, reply.results);
     for (MutationResult& result : reply.results) {
       if (result.incarnation != writer_.incarnation || result.seq != writer_.seq) continue;
       result.incarnation = clients_own_.incarnation;
       result.seq = clients_own_.seq;
       if (!result.outcome.final()) continue;
       writer_.seq = writer_.seq.next();
-      break;
+      clients_own_.seq = clients_own_.seq.next();
     }
     return make_message(std::move(reply));
   }
@@ -55,15 +56,17 @@ class StableWriterPort final : public MessagePort {
       earlier.push_back({writer_.incarnation, Seq(writer_.seq.value() - 1)});
     // Confirming an outcome discards it.
     submit.confirmed = writer_.keeps_outcomes ? std::vector<OwnThrough>() : earlier;
-    Mutation& mutation = submit.mutations.front();
-    clients_own_ = {std::exchange(mutation.incarnation, writer_.incarnation),
-                    std::exchange(mutation.seq, writer_.seq)};
-    if (!mutation.context.own_through.empty()) mutation.context.own_through = std::move(earlier);
+    clients_own_ = {submit.mutations.front().incarnation, submit.mutations.front().seq};
+    for (Seq seq = writer_.seq; Mutation& mutation : submit.mutations) {
+      mutation.incarnation = writer_.incarnation;
+      mutation.seq = std::exchange(seq, seq.next());
+      if (!mutation.context.own_through.empty()) mutation.context.own_through = earlier;
+    }
   }
 
   std::unique_ptr<MessagePort> port_;
   StableWriter& writer_;
-  OwnThrough clients_own_;  // how the client numbered the write in flight
+  OwnThrough clients_own_;  // the client's number for the write that is `writer_.seq`
 };
 
 }  // namespace
