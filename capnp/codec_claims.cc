@@ -121,6 +121,7 @@ void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
   to.setReason(number_of(from.reason));
   to.setPlace(from.place);
   to.setHeldBack(from.held_back);
+  to.setReady(from.ready);
   to.setSwarm(from.swarm.value());
   to.setToken(from.token.value());
   to.setTtlMillis(from.ttl_millis);
@@ -158,7 +159,8 @@ ClaimResult read(wire::ClaimResult::Reader from) {
           .prefetched = read_list(from.getPrefetched(), limits::kTasksPerWait, "prefetched tasks",
                                   read_prefetched),
           .held_back = from.getHeldBack(),
-          .swarm = SwarmMark(from.getSwarm())};
+          .swarm = SwarmMark(from.getSwarm()),
+          .ready = from.getReady()};
 }
 
 }  // namespace waggle::codec

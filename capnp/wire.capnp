@@ -598,6 +598,7 @@ struct ClaimResult {
   prefetched @15 :List(PrefetchedTask);
   heldBack @16 :Bool;
   swarm @17 :UInt64;
+  ready @18 :UInt32;
 }
 
 struct PrefetchedTask {

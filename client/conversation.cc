@@ -54,7 +54,7 @@ Instant Conversation::in(std::int64_t millis) {
 
 Result<MessagePtr> Conversation::next(Instant until) {
   // A fiber is interrupted when it should stop, so it need not wake up to look.
-  if (stop_ && Fiber::current() == nullptr) until = std::min(until, in(kStopMillis));
+  if (polls_stop_ && Fiber::current() == nullptr) until = std::min(until, in(kStopMillis));
   const Millis left = until - monotonic_now();
   Result<MessagePtr> message =
       port_->receive(std::chrono::milliseconds(std::max<std::int64_t>(left.count, 0)));

@@ -97,7 +97,11 @@ class Conversation {
   [[nodiscard]] std::shared_ptr<Ahead> send_ahead(Message request);
 
   // While `stop` says true, what waits ends with kUnavailable, "interrupted"; may be empty.
-  void stop_when(std::function<bool()> stop) { stop_ = std::move(stop); }
+  // It is polled, unless it can become true only when `fd` is readable.
+  void stop_when(std::function<bool()> stop, int fd = -1) {
+    stop_ = std::move(stop);
+    polls_stop_ = !port_->wake_on(fd) && stop_;
+  }
 
   // If `stop` says true, tells the coordinator that the request no longer waits.
   void withdraw_if_stopped(RequestId request);
@@ -124,6 +128,7 @@ class Conversation {
   std::unique_ptr<MessagePort> port_;
   const Hello hello_;
   std::function<bool()> stop_;
+  bool polls_stop_ = false;
   Millis silence_max_;  // 0: deadlines are fixed
   std::function<void(std::size_t, std::size_t)> on_progress_;
   bool progress_reported_ = false;

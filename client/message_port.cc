@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include <poll.h>
+
 #include "protocol/event.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/polling/poll_set.h"
@@ -51,7 +53,7 @@ class SocketPort final : public MessagePort {
       transport_->receive(events, 64);
       std::ranges::move(events, std::back_inserter(arrived_));
       if (!arrived_.empty()) break;
-      if (monotonic_now() >= deadline) return nullptr;
+      if (monotonic_now() >= deadline || (wake_.fd >= 0 && poll(&wake_, 1, 0) > 0)) return nullptr;
       poll_set_->wait(deadline);
     }
     Event event = std::move(arrived_.front());
@@ -70,6 +72,12 @@ class SocketPort final : public MessagePort {
   [[nodiscard]] bool take_connection_change() override {
     return std::exchange(connection_changed_, false);
   }
+  bool wake_on(int fd) override {
+    if (wake_.fd >= 0) poll_set_->forget(wake_.fd);
+    if (fd >= 0) poll_set_->watch(fd);
+    wake_.fd = fd;
+    return fd >= 0;
+  }
   [[nodiscard]] bool busy() const override { return transport_->busy(); }
   [[nodiscard]] bool connected() const override { return transport_->connected(); }
   [[nodiscard]] bool closed() const override { return false; }
@@ -83,6 +91,7 @@ class SocketPort final : public MessagePort {
   std::deque<Event> arrived_;
   std::optional<SlowTransfer> transfer_;
   bool connection_changed_ = false;
+  pollfd wake_{-1, POLLIN, 0};
 };
 
 class InnerPort final : public MessagePort {

@@ -33,6 +33,9 @@ class MessagePort {
   [[nodiscard]] virtual std::optional<SlowTransfer> take_transfer() { return std::nullopt; }
   // True if the connection has gone down or up since the last call. receive() then returns null.
   [[nodiscard]] virtual bool take_connection_change() { return false; }
+  // From now on, receive() returns null while `fd` is readable; -1: no descriptor. Returns false if
+  // this port cannot do that.
+  virtual bool wake_on(int /*fd*/) { return false; }
   // Nothing will ever come again.
   [[nodiscard]] virtual bool closed() const = 0;
   // For texts: "tcp://127.0.0.1:4600".

@@ -78,8 +78,8 @@ std::int64_t RequestClient::left_of(std::int64_t timeout_millis) const {
   return parts_->left_of(timeout_millis);
 }
 
-void RequestClient::stop_when(std::function<bool()> stop) {
-  parts_->talk.stop_when(std::move(stop));
+void RequestClient::stop_when(std::function<bool()> stop, int fd) {
+  parts_->talk.stop_when(std::move(stop), fd);
 }
 
 TaskAttempt RequestClient::work_for(TaskAttempt attempt) {

@@ -109,9 +109,10 @@ class RequestClient {
   // stays. Gives the refusal; nothing: it was taken. Errors: there was no answer.
   [[nodiscard]] Result<std::optional<EphemeralRefusal>> write_ephemeral(
       EphemeralEntry entry, std::int64_t timeout_millis);
-  // While `stop` says true, what waits ends with kUnavailable, "interrupted". Asked every 100 ms.
+  // While `stop` says true, what waits ends with kUnavailable, "interrupted". Asked every 100 ms,
+  // or when `fd` is readable.
   // An interrupted claim() or await() is withdrawn, and a claim that was granted to it returned.
-  void stop_when(std::function<bool()> stop);
+  void stop_when(std::function<bool()> stop, int fd = -1);
   // The newest state that this client was told of, which is what its writes have seen; another
   // client of the same caller may tell it more.
   [[nodiscard]] const Cursor& known() const;

@@ -86,11 +86,13 @@ LeavesLine::LeavesLine(RequestClient& client, Signals& signals)
 
 Result<ClaimResult> LeavesLine::ask(const ClaimRequest& request, std::int64_t timeout_millis,
                                     bool json, bool quiet) {
-  client_.stop_when([this] {
-    reap_children();
-    if (const int signal = signals_.take(); signal != 0) signal_ = signal;
-    return signal_ != 0;
-  });
+  client_.stop_when(
+      [this] {
+        reap_children();
+        if (const int signal = signals_.take(); signal != 0) signal_ = signal;
+        return signal_ != 0;
+      },
+      signals_.fd());
   Result<ClaimResult> result =
       client_.claim(request, timeout_millis, quiet ? nullptr : say_place(json));
   client_.stop_when({});

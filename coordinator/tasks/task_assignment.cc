@@ -182,6 +182,8 @@ ClaimResult TaskAssignment::assign(const Session& worker, const WaitingClaim& wa
   step_.count("tasks_taken", claims.size());
   ClaimResult result = attach_document(worker, claims_.grant(claims));
   result.prefetched = std::move(prefetched);
+  if (worker.role == Role::kMember && queue_.next(wanted.wanted.pattern, wanted.can, step_.now()))
+    result.ready = static_cast<std::uint32_t>(queue_.ready_count());
   return result;
 }
 

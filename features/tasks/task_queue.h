@@ -152,6 +152,8 @@ class TaskQueue {
   void set_in_tree(const std::string& id) { tasks_.at(id).task.in_tree = true; }
   [[nodiscard]] bool contains(std::string_view id) const { return tasks_.contains(id); }
   [[nodiscard]] std::size_t size() const { return tasks_.size(); }
+  // Including those that their groups hold back.
+  [[nodiscard]] std::size_t ready_count() const { return ready_.size(); }
 
   // It is held by somebody. REQUIRES: it is in the queue.
   void hold(std::string_view id);

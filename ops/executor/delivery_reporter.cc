@@ -93,6 +93,7 @@ Json claim_json(const Json& id, const ClaimDone& done) {
   if (done.verb != ClaimVerb::kTake || done.result.code != Code::kCommitted) return out;
   out.set("granted", !done.repeated);
   if (!done.result.prefetched.empty()) out.set("prefetched", done.result.prefetched.size());
+  if (done.result.ready > 0) out.set("ready", done.result.ready);
   if (done.repeated)
     out.set("text",
             "an earlier call through this agent already holds this claim; if that call was not "

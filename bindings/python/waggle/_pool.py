@@ -20,7 +20,9 @@ from .errors import (Conflict, HeldBack, NotFound, PermanentFailure, Rejected, T
                      Throttled, Timeout, Unavailable, WaggleError)
 from .values import Call, Duration, checked, seconds
 
-STEP_SECONDS = 0.1  # the longest time between two steps
+_STEP_SECONDS = 0.1  # the longest time between two steps, unless the pool is idle
+_IDLE_AFTER_SECONDS = 1.0
+_IDLE_STEP_SECONDS = 10.0
 _BUSY_WAIT_SECONDS = 0.25  # while running tasks may still make others ready
 _LONGEST_WAIT_SECONDS = 3600.0
 _RETRY_SECONDS = 0.5
@@ -70,6 +72,7 @@ class Pool:
         self._batches = TaskBatches(session)
         self._claims_left = math.inf if count is None else count
         self._stop_event = stop
+        self.stop_wakes = stop is None  # or else it must be polled
         self._wake = wake
         self._running: dict[Task, _Attempt] = {}
         # These occupy a worker. So does a report with writes, which the next task must see, or one
@@ -78,7 +81,8 @@ class Pool:
         self._abandoned: set[Task] = set()  # their functions still run
         self._ending = threading.Lock()
         self._outcomes: collections.Counter[str] = collections.Counter()
-        self._claim: tuple[int | None, Future[Results]] | None = None
+        self._claims: dict[Future[Results], int | None] = {}  # the unanswered ones, with tickets
+        self._ready = 0  # how many further tasks may be ready, and are not asked for
         self._claim_is_last = self._completed_since_claim = False
         self._idle_since = self._claim_at = time.monotonic()
         self._interrupted_at = self._grace_ends_at = self._stopped_at = math.inf
@@ -88,7 +92,23 @@ class Pool:
 
     @property
     def finished(self) -> bool:
-        return not (self._claims_left or self._running or self._claim)
+        return not (self._claims_left or self._running or self._claims)
+
+    @property
+    def is_idle(self) -> bool:
+        """True if it has only waited for a task for a while."""
+        return (bool(self._claims) and not self._running
+                and time.monotonic() >= self._idle_since + _IDLE_AFTER_SECONDS)
+
+    def pause(self) -> float:
+        """The time until the next step, unless the pool asks for one sooner."""
+        if not self.is_idle:
+            return _STEP_SECONDS
+        if not self.stop_wakes and isinstance(self._stop_event, threading.Event):
+            self.stop_wakes = True
+            threading.Thread(target=self._watch, args=[self._stop_event], name="waggle-stop",
+                             daemon=True).start()
+        return _IDLE_STEP_SECONDS if self.stop_wakes else _STEP_SECONDS
 
     def outcomes(self) -> collections.Counter[str]:
         """Raises whatever ended the pool early."""
@@ -128,11 +148,12 @@ class Pool:
             self._wind_down()
             return None
         task = self._take_answer()
-        if self._claims_left and not self._claim and time.monotonic() >= self._claim_at:
+        if self._claims_left and not self._claims and time.monotonic() >= self._claim_at:
             if not task and self._batches.waiting and self._has_room():
                 task = self._start(self._batches.take())
             if self._claims_left:
                 self._fill_free_place()
+        self._fill_other_places()
         return task
 
     def end(self, task: Task, error: BaseException | None) -> None:
@@ -157,10 +178,17 @@ class Pool:
             if attempt.failure:
                 self._report(task, attempt.failure[0])
 
+    def _watch(self, stop: threading.Event) -> None:
+        while not (stop.wait(_IDLE_STEP_SECONDS) or self._stopping):
+            pass
+        self._wake()
+
     def _drain(self) -> None:
         self._interrupted_at = min(self._interrupted_at, time.monotonic())
         if self._grace:
             self._grace_ends_at = self._interrupted_at + self._grace
+            if self._claims:
+                self._wake()
         else:
             self.stop()
 
@@ -243,8 +271,8 @@ class Pool:
     def _stop_claiming(self) -> None:
         self._claims_left = 0
         self._batches.close()
-        if self._claim:
-            (ticket, answer), self._claim = self._claim, None
+        while self._claims:
+            answer, ticket = self._claims.popitem()
             if ticket:
                 self._session.abandon(ticket)
             answer.add_done_callback(lambda late: self._session.discard(late.result()))
@@ -272,6 +300,12 @@ class Pool:
         elif self._completed_since_claim and self._has_room():
             self._ask(0)  # it shares the round trip of the unanswered reports
 
+    def _fill_other_places(self) -> None:
+        """These requests share a round trip."""
+        while (self._ready and not self._batches.waiting and time.monotonic() >= self._claim_at
+               and len(self._claims) < min(self._claims_left, self._workers - len(self._running))):
+            self._ask(0, is_extra=True)
+
     def _has_room(self) -> bool:
         return (len(self._working) < self._workers and self._session.connected
                 and len(self._running) < self._workers + max(self._workers, self._batch))
@@ -281,28 +315,34 @@ class Pool:
             return max(self._wait, _BUSY_WAIT_SECONDS)
         return max(self._idle_since + self._wait - time.monotonic(), 0)
 
-    def _ask(self, wait: float) -> None:
+    def _ask(self, wait: float, is_extra: bool = False) -> None:
         self._completed_since_claim = False
-        self._claim_is_last = not self._running and wait <= _LONGEST_WAIT_SECONDS
+        self._claim_is_last = not (self._running or is_extra) and wait <= _LONGEST_WAIT_SECONDS
+        self._ready = max(self._ready - 1, 0)
         answer: Future[Results] = Future()
         answer.add_done_callback(lambda _: self._wake())
         try:
             call = self._claim_call(min(wait, _LONGEST_WAIT_SECONDS),
-                                    int(min(self._batch, self._claims_left)))
-            self._claim = self._batches.claim(call, answer.set_result, waits=wait > 0), answer
+                                    1 if is_extra else int(min(self._batch, self._claims_left)))
+            self._claims[answer] = self._batches.claim(call, answer.set_result, waits=wait > 0)
         except WaggleError as error:
             self._refused(error)
 
     def _take_answer(self) -> Task | None:
-        if not self._claim or not self._claim[1].done():
+        answered = [one for one in self._claims if one.done()]
+        if not answered:
             return None
-        [result], self._claim = self._claim[1].result(), None
+        if len(answered) > 1:
+            self._wake()
+        del self._claims[answered[0]]
+        [result] = answered[0].result()
         try:
             task = Task(self._session, checked(result))
         except WaggleError as error:
             self._refused(error)
             return None
         self._announced_outage = False
+        self._ready = max(result.get("ready", 0) - len(self._claims), 0)
         return self._start(task)
 
     def _start(self, task: Task | None) -> Task | None:
@@ -316,6 +356,7 @@ class Pool:
         return task
 
     def _refused(self, error: WaggleError) -> None:
+        self._ready = 0
         held_back = error.reply.get("held_back")
         if held_back or isinstance(error, (NotFound, Conflict)):
             if self._claim_is_last:

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 
 from ._callers import forget_thread
-from ._pool import STEP_SECONDS, Pool
+from ._pool import Pool
 from .claims import Task
 
 _STAND_IN_SECONDS = 0.02
@@ -44,7 +44,8 @@ class PoolThreads:
                         self._spawn(self._work_from, task, pool)
                     if pool.finished:
                         return
-                _await_wakeups(self._caller_wakeups, STEP_SECONDS)
+                    pause = pool.pause()
+                _await_wakeups(self._caller_wakeups, pause)
         finally:
             with self._stepping:
                 pool.close()

@@ -22,7 +22,7 @@ from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerTasks
 from ._interrupts import on_interrupt
 from ._nowait import NoWait
-from ._pool import STEP_SECONDS, Pool, StopEvent
+from ._pool import Pool, StopEvent
 from ._session import Results, Submit
 from ._task_calls import AsyncTaskCalls
 from ._transfers import ReadAttempts, download, loaded
@@ -41,6 +41,21 @@ Async: TypeAlias = Coroutine[Any, Any, T]
 
 async def _resolved(value: Any) -> Any:
     return await value if inspect.isawaitable(value) else value
+
+
+@contextlib.contextmanager
+def _waking_on(stop: StopEvent | None, pool: Pool, wake: Callable[[], None]) -> Iterator[None]:
+    async def watch(event: asyncio.Event) -> None:
+        pool.stop_wakes = True
+        with contextlib.suppress(RuntimeError):  # it belongs to another event loop
+            await event.wait()
+        pool.stop_wakes = False
+        wake()
+
+    with contextlib.ExitStack() as stack:
+        if isinstance(stop, asyncio.Event):
+            stack.callback(asyncio.create_task(watch(stop)).cancel)
+        yield
 
 
 class AsyncAgent(AgentBase[Async[Reply]]):
@@ -256,7 +271,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
         pool = self._pool(function, can, of, ttl, wake, workers=workers, wait=wait, count=count,
                           batch=batch, grace=grace, stop=stop)
-        with on_interrupt(pool.on_signal, defers_exit=True), contextlib.closing(pool):
+        with (on_interrupt(pool.on_signal, defers_exit=True), contextlib.closing(pool),
+              _waking_on(stop, pool, wake)):
             try:
                 await self._drive(pool, function, woken, running)
             except asyncio.CancelledError:
@@ -375,7 +391,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             step()
             if pool.finished:
                 return
-            timer = asyncio.get_running_loop().call_later(STEP_SECONDS, woken.set)
+            timer = asyncio.get_running_loop().call_later(pool.pause(), woken.set)
             await woken.wait()
             timer.cancel()
 

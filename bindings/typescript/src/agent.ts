@@ -321,7 +321,6 @@ export class Agent extends Client {
     const unsubscribe = onAbort(signal, () => supervisor.drain(signal?.reason));
     const stop = supervisor.claiming;
     const batches = new TaskBatches(this.taskSource(wanted, supervisor), stop.signal);
-    const claim = (time: number, most: number) => batches.next(time, most);
     const attempt = async (lease: TaskLease, completing: () => void) => {
       const timed = (task: Task<Body>) => batches.run(lease, task, work);
       const { pattern, token } = lease.grant;
@@ -338,7 +337,7 @@ export class Agent extends Client {
     const worker = { stop: (name: string) => supervisor.onSignal(name), close: () => this.close() };
     try {
       const run = () =>
-        runPool(claim, attempt, limits, stop.signal).finally(() => batches.returnWaiting());
+        runPool(batches, attempt, limits, stop.signal).finally(() => batches.returnWaiting());
       const outcomes = await stoppingOnSignals(worker, run);
       if (closed.aborted && !(closed.reason instanceof Closed)) throw closed.reason;
       if (supervisor.failure) throw supervisor.failure;

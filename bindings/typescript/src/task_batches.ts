@@ -72,6 +72,10 @@ export class TaskBatches {
     return lease;
   }
 
+  extra(): Promise<TaskLease> {
+    return this.source.claim(0, 1);
+  }
+
   /** Runs the work on a task. A crash costs no attempt until a renewal has announced its start. */
   async run<Body, T>(lease: TaskLease, task: Task<Body>, work: (task: Task<Body>) => T) {
     const start = performance.now();

@@ -1,7 +1,7 @@
 // The loop of work(): claims tasks while there is room for them.
 
 import type { Outcome } from "./attempt.js";
-import { backOff, pause } from "./cancellation.js";
+import { backOff, ignore, pause } from "./cancellation.js";
 import {
   Conflict,
   isTemporary,
@@ -38,8 +38,15 @@ const BUSY_WAIT = 250; // while running tasks may still make others ready
 const FREE_ENDING_PAUSE = 1_000;
 const LONGEST_WAIT = 3_600_000;
 
-export async function runPool<Grant>(
-  claim: (wait: number, batch: number) => Promise<Grant>,
+export interface PoolSource<Grant> {
+  /** One call at a time. */
+  next(wait: number, batch: number): Promise<Grant>;
+  /** Does not wait. Any number of calls share a round trip. */
+  extra(): Promise<Grant>;
+}
+
+export async function runPool<Grant extends { grant: { ready?: number } }>(
+  source: PoolSource<Grant>,
   attempt: (grant: Grant, completing: () => void) => Promise<Outcome>,
   { workers, count, batch, wait: idleLimit }: PoolLimits,
   stop: AbortSignal,
@@ -53,8 +60,40 @@ export async function runPool<Grant>(
   let completedSinceClaim = false;
   let idleSince = performance.now();
   let claimAt = 0;
+  let started = 0;
+  let asking = 0;
+  let extras = 0; // among those
+  let ready = 0; // how many further tasks may be ready, and are not asked for
   let wake: (() => void) | undefined;
+  const woken = () => new Promise<void>((resolve) => (wake = resolve));
+  const ask = async (claim: Promise<Grant>) => {
+    asking++;
+    ready = Math.max(ready - 1, 0);
+    let grant: Grant;
+    try {
+      grant = await claim;
+    } catch (error) {
+      ready = 0;
+      throw error;
+    } finally {
+      asking--;
+    }
+    start(grant);
+    fill();
+  };
+  // If such a request fails, the loop's own request meets the same error.
+  const fill = () => {
+    const hasRoom = () => running.size + asking < workers && started + asking < count;
+    while (ready > 0 && hasRoom() && performance.now() >= claimAt && !stop.aborted) {
+      extras++;
+      void ask(source.extra())
+        .catch(ignore)
+        .then(() => (extras--, wake?.()));
+    }
+  };
   const start = (grant: Grant) => {
+    started++;
+    ready = Math.max((grant.grant.ready ?? 0) - asking, 0);
     working.add(grant);
     const completing = () => {
       working.delete(grant);
@@ -67,12 +106,17 @@ export async function runPool<Grant>(
       if (outcome === "given back" || outcome === "lost") claimAt = idleSince + FREE_ENDING_PAUSE;
       working.delete(grant);
       running.delete(ended);
+      if (asking > 0) fill();
       wake?.();
     });
     running.add(ended);
   };
   try {
-    for (let started = 0, failures = 0; started < count && !stop.aborted;) {
+    for (let failures = 0; started < count && !stop.aborted;) {
+      if (extras > 0) {
+        await woken();
+        continue;
+      }
       if (performance.now() < claimAt) {
         await pause(claimAt - performance.now(), stop);
         continue;
@@ -81,7 +125,7 @@ export async function runPool<Grant>(
       // A request that follows an unanswered report shares its round trip.
       const hasRoom = working.size < workers && running.size < workers + Math.max(workers, batch);
       if (full && !(completedSinceClaim && hasRoom)) {
-        await new Promise<void>((resolve) => (wake = resolve));
+        await woken();
         continue;
       }
       completedSinceClaim = false;
@@ -90,8 +134,7 @@ export async function runPool<Grant>(
       const wait = idle ? idleLeft : Math.max(idleLimit, BUSY_WAIT);
       try {
         const most = Math.min(batch, count - started);
-        start(await claim(full ? 0 : Math.min(wait, LONGEST_WAIT), most));
-        started++;
+        await ask(source.next(full ? 0 : Math.min(wait, LONGEST_WAIT), most));
         failures = 0;
       } catch (error) {
         if (stop.aborted) break;
@@ -104,6 +147,8 @@ export async function runPool<Grant>(
       }
     }
   } finally {
+    ready = 0;
+    while (extras > 0) await woken();
     await Promise.all(running);
   }
   return outcomes;

@@ -125,6 +125,7 @@ TaskGrantReply: A claimed task
   results? {any}: Results of the tasks that it waited for, by id
   results_omitted? string[]: Those whose results are too large to include, or not readable
   prefetched? integer: Number of further tasks that the agent has prefetched with this one
+  ready? integer: Set if further tasks are ready for this agent, to at least their number
 
 ClaimHolder: Who holds a claim
   @base

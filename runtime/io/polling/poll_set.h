@@ -22,7 +22,10 @@ class PollSet final : FdWatch {
     for (PollSource* source : sources_) source->attach(nullptr);
   }
 
-  // Returns when a source may have work, and at `deadline` at the latest.
+  void watch(int fd) override { epoll_.add(fd); }
+  void forget(int fd) override { epoll_.remove(fd); }
+
+  // Returns when a source or a watched descriptor may have work, and at `deadline` at the latest.
   void wait(Instant deadline) {
     for (PollSource* source : sources_)
       deadline = source->has_work() ? Instant{} : std::min(deadline, source->next_retry());
@@ -32,9 +35,6 @@ class PollSet final : FdWatch {
   }
 
  private:
-  void watch(int fd) override { epoll_.add(fd); }
-  void forget(int fd) override { epoll_.remove(fd); }
-
   std::vector<PollSource*> sources_;
   Epoll epoll_;
 };
