@@ -23,11 +23,15 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from decimal import Decimal
-from typing import Any, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
-from . import replies
-from ._returns import returns
+from ._returns import UnloadedReplies, returns
 from .values import OMITTED, Duration
+
+if TYPE_CHECKING:
+    from . import replies
+else:
+    replies = UnloadedReplies()
 
 R = TypeVar("R", covariant=True)
 

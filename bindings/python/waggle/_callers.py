@@ -1,7 +1,7 @@
 """Names the threads and asyncio tasks that share an agent, so that they exclude each other."""
 
-import asyncio
 import itertools
+import sys
 import threading
 import weakref
 
@@ -30,8 +30,8 @@ def new_caller() -> str:
 
 def _current_caller() -> str:
     try:
-        task = asyncio.current_task()
-    except RuntimeError:  # no event loop runs in this thread
+        task = sys.modules["asyncio"].current_task()
+    except (KeyError, AttributeError, RuntimeError):  # no event loop runs in this thread
         task = None
     name = new_caller()
     if task is not None:

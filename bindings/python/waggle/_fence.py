@@ -4,10 +4,8 @@ import contextlib
 import contextvars
 import functools
 import os
-import subprocess
 import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 _ENV_POSITION = 11  # among the arguments of Popen.__init__()
@@ -50,6 +48,9 @@ def follow_work() -> None:
 
     Python does not pass on context variables there, so this wraps three methods.
     """
+    import subprocess  # slow to load, and only a worker gets here
+    from concurrent.futures import ThreadPoolExecutor
+
     start, submit = threading.Thread.start, ThreadPoolExecutor.submit
     open_process = subprocess.Popen.__init__
 

@@ -4,22 +4,20 @@ Calls start in order, one at a time and on one thread or task, as long as they r
 call that has run for PATIENCE keeps its worker, and the next call gets a new one.
 """
 
-import asyncio
-import contextlib
 import math
 import queue
 import threading
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 
 from ._session import Session
 
 PATIENCE = 0.5  # seconds
 RUNNING_MAX = 16
-_PLACE_POLL = 0.02
+PLACE_POLL = 0.02
 
 
-def _patience_left(started: float, deadline: float) -> float:
+def patience_left(started: float, deadline: float) -> float:
     """How much longer a call with this deadline waits for one that has started."""
     now = time.monotonic()
     return max(started + min(PATIENCE, (deadline - now) / 2) - now, 0)
@@ -52,7 +50,7 @@ class HandlerThreads:
     def start(self, call: Callable[[], None], deadline: float = math.inf) -> None:
         """Waits for the call's turn. Drops the call if its deadline passes or the agent closes."""
         worker = self._current
-        if worker and not worker.idle.wait(_patience_left(worker.started, deadline)):
+        if worker and not worker.idle.wait(patience_left(worker.started, deadline)):
             self._slow.append(worker)
             self.close()
         while not self._session.closed and time.monotonic() < deadline:
@@ -63,66 +61,10 @@ class HandlerThreads:
                 worker.started = time.monotonic()
                 worker.calls.put(call)
                 return
-            time.sleep(_PLACE_POLL)
+            time.sleep(PLACE_POLL)
 
     def close(self) -> None:
         """Lets the current thread end after its call."""
         if self._current:
             self._current.calls.put(None)
-        self._current = None
-
-
-class _Task:
-    def __init__(self, tasks: set[asyncio.Task[None]]) -> None:
-        self.calls: asyncio.Queue[Callable[[], Awaitable[None]] | None] = asyncio.Queue()
-        self.idle = asyncio.Event()
-        self.started = -math.inf
-        self.deadline = math.inf
-        self.task = asyncio.create_task(self._work())
-        tasks.add(self.task)
-        self.task.add_done_callback(tasks.discard)
-
-    async def _work(self) -> None:
-        while call := await self.calls.get():
-            await call()
-            del call
-            self.idle.set()
-
-
-class HandlerTasks:
-    """Like HandlerThreads. If all places are taken, it cancels the calls that are too late."""
-
-    def __init__(self, tasks: set[asyncio.Task[None]]) -> None:
-        """`tasks` lists the running tasks, for the agent to cancel when it closes."""
-        self._tasks = tasks
-        self._current: _Task | None = None
-        self._slow: list[_Task] = []
-
-    async def start(self, call: Callable[[], Awaitable[None]], deadline: float = math.inf, *,
-                    useful_until: float | None = None) -> None:
-        """The call may be cancelled after `useful_until`, which defaults to its deadline."""
-        if worker := self._current:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(_patience_left(worker.started, deadline)):
-                    await worker.idle.wait()
-            if not worker.idle.is_set():
-                self._slow.append(worker)
-                self.close()
-        while time.monotonic() < deadline:
-            self._slow = [one for one in self._slow if not one.task.done()]
-            if len(self._slow) < RUNNING_MAX:
-                worker = self._current = self._current or _Task(self._tasks)
-                worker.idle.clear()
-                worker.started = time.monotonic()
-                worker.deadline = deadline if useful_until is None else useful_until
-                worker.calls.put_nowait(call)
-                return
-            for one in self._slow:
-                if one.deadline <= time.monotonic() and not one.task.cancelling():
-                    one.task.cancel()
-            await asyncio.sleep(_PLACE_POLL)
-
-    def close(self) -> None:
-        if self._current:
-            self._current.calls.put_nowait(None)
         self._current = None

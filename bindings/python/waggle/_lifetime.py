@@ -4,7 +4,6 @@ import atexit
 import contextlib
 import functools
 import logging
-import multiprocessing.util
 import os
 import sys
 import weakref
@@ -33,7 +32,7 @@ losses: dict[object, str] = {}
 
 def register(resource: Resource) -> None:
     _open[id(resource)] = resource
-    if multiprocessing.parent_process():
+    if (process := sys.modules.get("multiprocessing.process")) and process.parent_process():
         _close_when_worker_exits(os.getpid())
 
 
@@ -82,6 +81,8 @@ def _fail_worker() -> None:
 
 @functools.cache
 def _close_when_worker_exits(pid: int) -> None:
+    import multiprocessing.util  # slow to load, and only its workers get here
+
     # A forked multiprocessing worker skips atexit.
     multiprocessing.util.Finalize(None, _close_all, exitpriority=0)
     multiprocessing.util.Finalize(None, _fail_worker, exitpriority=-1000)

@@ -1,6 +1,5 @@
 """What the methods of Operations return: their own reply type, or a coroutine or future of it."""
 
-import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import Future
@@ -29,6 +28,8 @@ class ReplyFuture(Future[T]):
         self._before_await = before_await
 
     def __await__(self) -> Generator[Any, None, T]:
+        import asyncio  # slow to load, and a blocking program never gets here
+
         # asyncio.wrap_future() would retrieve the failure even after a cancellation.
         if not self.done():
             if self._before_await:
@@ -85,6 +86,13 @@ class Method(Protocol[P, T]):
 
     @overload
     def __get__(self, instance: Caller[R], owner: type) -> Callable[P, R]: ...
+
+
+class UnloadedReplies:
+    """Stands for the module `replies`, which is slow to load and matters only to type checkers."""
+
+    def __getattr__(self, name: str) -> type[Reply]:
+        return Reply
 
 
 def returns(reply: type[T]) -> Callable[[Callable[Concatenate[Any, P], object]], Method[P, T]]:

@@ -4,7 +4,6 @@ import contextlib
 import io
 import os
 import stat
-import tempfile
 import threading
 import time
 import weakref
@@ -112,7 +111,7 @@ class Source:
             self._error = error
 
     def _capture(self, file: Any) -> None:
-        if type(file).__module__ == tempfile.__name__:
+        if type(file).__module__ == "tempfile":
             self._wrapper = file  # it closes its file when it is collected
             self._file = file = getattr(file, "_file", None) or file.file
         if type(file) is io.BytesIO:

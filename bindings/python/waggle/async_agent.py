@@ -19,7 +19,7 @@ from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
 from ._cancellation import cancelled_on_stop
 from ._ending import Ending
 from ._feeds import Ballots, EventFeed
-from ._handlers import HandlerTasks
+from ._handler_tasks import HandlerTasks
 from ._interrupts import on_interrupt
 from ._nowait import NoWait
 from ._pool import Pool, StopEvent
@@ -27,12 +27,12 @@ from ._session import Results, Submit
 from ._task_calls import AsyncTaskCalls
 from ._transfers import ReadAttempts, download, loaded
 from ._update import Replacement, parse_exactly, read_call
+from .async_stream import AsyncStream
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
 from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, send_report
-from .streams import AsyncStream
 from .values import Call, Duration, File, Reply, checked, make_call, value_of
 
 T = TypeVar("T")

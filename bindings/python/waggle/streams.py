@@ -1,6 +1,5 @@
-"""Blocking and asynchronous iterators over an agent's events."""
+"""Feeds of an agent's events, and the blocking iterator over them."""
 
-import asyncio
 import threading
 import weakref
 from collections import deque
@@ -83,7 +82,7 @@ class Feed(Generic[T]):
         self.wake()
 
 
-class _StreamBase(Generic[T]):
+class StreamBase(Generic[T]):
     def __init__(self, feed: Feed[T], timeout: Duration | None) -> None:
         self._feed = feed
         self._timeout = None if timeout is None else seconds(timeout)
@@ -97,7 +96,7 @@ class _StreamBase(Generic[T]):
         return Timeout(f"nothing arrived within {self._timeout} s")
 
 
-class Stream(_StreamBase[T]):
+class Stream(StreamBase[T]):
     """Collects from its creation until it or the agent is closed."""
 
     def __init__(self, feed: Feed[T], timeout: Duration | None = None) -> None:
@@ -122,35 +121,4 @@ class Stream(_StreamBase[T]):
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self.close()
-
-
-class AsyncStream(_StreamBase[T]):
-    """Like Stream. Cancelling a wait loses no item."""
-
-    def __init__(self, feed: Feed[T], timeout: Duration | None = None) -> None:
-        super().__init__(feed, timeout)
-        self._arrived = arrived = asyncio.Event()
-        loop = asyncio.get_running_loop()
-        feed.wake = lambda: None if loop.is_closed() else arrived.set()
-
-    def __aiter__(self) -> Self:
-        return self
-
-    async def __anext__(self) -> T:
-        try:
-            while (item := self._feed.pop()) is None:
-                self._arrived.clear()
-                async with asyncio.timeout(self._timeout):
-                    await self._arrived.wait()
-        except EOFError:
-            raise StopAsyncIteration from None
-        except TimeoutError:
-            raise self._timed_out() from None
-        return item
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
         self.close()
