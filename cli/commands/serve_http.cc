@@ -9,6 +9,7 @@
 #include "cli/process/log.h"
 #include "gateway/http/auth/revocations.h"
 #include "runtime/io/keys/key_file.h"
+#include "runtime/server/memory_budget.h"
 
 namespace waggle::cli {
 namespace {
@@ -36,9 +37,13 @@ Status check_http_exposure(const gateway::http::Authority& address, const Config
   return {};
 }
 
-// Leaves file descriptors for the store and for agents.
-gateway::http::Settings within_file_limit(gateway::http::Settings settings) {
+// Leaves memory and file descriptors for the store and for agents.
+gateway::http::Settings server_settings(const Config& config) {
   constexpr std::int64_t kStoreFiles = 4'096;
+  constexpr std::uint64_t kBudgetDivisor = 4;
+  gateway::http::Settings settings = config.http;
+  settings.memory = std::make_shared<gateway::http::ClientMemory>(
+      measure_memory(config.memory_budget_bytes).budget / kBudgetDivisor);
   const std::int64_t limit = sysconf(_SC_OPEN_MAX);
   const std::int64_t share = std::max({(limit - kStoreFiles) / 2, limit / 8, std::int64_t{4}});
   settings.connections = std::min(settings.connections, static_cast<std::size_t>(share));
@@ -46,9 +51,10 @@ gateway::http::Settings within_file_limit(gateway::http::Settings settings) {
 }
 
 gateway::http::GatewayOptions gateway_options(const Config& config,
+                                              const gateway::http::Settings& settings,
                                               const HttpCoordinator& coordinator) {
   gateway::http::GatewayOptions options;
-  options.settings = within_file_limit(config.http);
+  options.settings = settings;
   options.settings.users = coordinator.users;
   options.backend = coordinator.backend;
   options.stamps = &coordinator.stamps;
@@ -146,9 +152,9 @@ HttpService::HttpService(const HttpEndpoint& endpoint, const Config& config,
                          const HttpCoordinator& coordinator)
     : token_files_(endpoint.credentials.token_files),
       permissions_{endpoint.credentials.tokens, coordinator.rules},
-      gateway_(gateway_options(config, coordinator), permissions_),
-      listener_(endpoint.socket, within_file_limit(config.http), endpoint.credentials.tls,
-                gateway_) {}
+      settings_(server_settings(config)),
+      gateway_(gateway_options(config, settings_, coordinator), permissions_),
+      listener_(endpoint.socket, settings_, endpoint.credentials.tls, gateway_) {}
 
 void HttpService::set_tokens(TokenFiles files, gateway::http::TokenTable valid) {
   token_files_ = std::move(files);

@@ -83,6 +83,7 @@ class HttpService {
 
   TokenFiles token_files_;
   gateway::http::Permissions permissions_;
+  const gateway::http::Settings settings_;
   gateway::http::Gateway gateway_;
   gateway::http::Listener listener_;
 };

@@ -202,6 +202,7 @@ Response Gateway::serve_api(Connection& connection, Caller caller, const Target&
       routes.contains(target.path))
     return is_get(connection.request()) ? routes.at(target.path)() : wrong_method("GET, HEAD");
 
+  if (caller.memory().is_short()) uploads_.expire(monotonic_now());
   using enum RequestSlots::Use;
   const auto slot = std::make_shared<RequestSlots::Slot>(slots_);
   if (const Status room = slot->use_for(kShort); !room) return error_response(room.error());
@@ -371,6 +372,8 @@ Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) co
   Observation seen = options_.backend.observe();
   MetricSet& metrics = seen.metrics;
   metrics.gauge("waggle_build_info", "Always 1.", 1, {{"version", WAGGLE_VERSION}});
+  metrics.gauge("waggle_http_client_bytes", "Memory held for HTTP clients.",
+                options_.settings.memory->used());
   metrics.gauge("waggle_http_members", "Open memberships.", members_.host().size());
   std::map<std::string, CheckStatus> worst;  // a cluster repeats checks for each shard
   for (const HealthCheck& check : seen.checks)

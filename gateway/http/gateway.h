@@ -67,7 +67,7 @@ class Gateway final : public Handler {
   ResponseCache responses_;
   MemberRoutes members_{options_.settings};
   McpRoute mcp_{members_};
-  ReadBudget read_budget_{options_.settings.result_bytes};
+  ReadBudget read_budget_{options_.settings.result_bytes, *options_.settings.memory};
   RequestSlots slots_{options_.settings.connections};
   ChangeWatch change_watch_;
   Uploads uploads_{options_.settings};

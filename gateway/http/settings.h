@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
+#include "gateway/http/client_memory.h"
 #include "gateway/namespace.h"
 #include "runtime/io/local_users.h"
 
@@ -24,6 +26,8 @@ struct Settings {
   std::int64_t timeout_millis = 10'000;
   std::size_t connections = 8'192;
   std::size_t members = 5'000;
+  // A running server sets it, for all copies of its settings.
+  std::shared_ptr<ClientMemory> memory;
 };
 
 }  // namespace waggle::gateway::http

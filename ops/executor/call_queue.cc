@@ -51,7 +51,8 @@ bool is_failure(const Json& result) {
 }
 
 CallQueue::CallId CallQueue::add(Result<Request> request, ReplyHandler on_reply, Options options) {
-  Call& call = calls_[++last_id_] = {std::move(on_reply), std::move(options.filter)};
+  Call& call = calls_[++last_id_] = {std::move(on_reply), std::move(options.filter),
+                                     std::move(options.kept)};
   call.is_write = request && request->command && is_durable_write(*request->command);
   // The command has a second copy of the values.
   const std::size_t bytes = request ? 2 * json_bytes(request->arguments.json()) : 0;

@@ -35,7 +35,8 @@ class CallQueue {
     OutcomeFilter filter{};  // if it returns true for the outcome of a write, the body is null
     // If the queue is paused then, the call fails without having run.
     Instant start_by = Instant::never();
-    bool urgent = false;  // it passes the calls that wait for room
+    bool urgent = false;           // it passes the calls that wait for room
+    std::shared_ptr<void> kept{};  // until the call has ended, also if it is abandoned
   };
 
   // Beyond `bytes_max` of calls that have not started, a new call fails with kOverloaded.
@@ -86,6 +87,7 @@ class CallQueue {
   struct Call {
     ReplyHandler on_reply;  // empty once abandoned
     OutcomeFilter filter{};
+    std::shared_ptr<void> kept{};
     Json new_ids{};       // generated task or proposal id
     RequestId request{};  // the executor's; 0 until it is submitted
     bool is_write = false;

@@ -76,7 +76,7 @@ class SharedSet(Handle[R, V]):
             raise TypeError("`in` cannot await; use `element in await handle.value()`")
         stored = element if isinstance(element, (str, bytes)) else json.loads(to_json(element))
         with contextlib.suppress(Rejected):  # no set can have it, but another type may
-            record = cast(Reply, self._agent.call("get", key=self.key, elements=[element]))
+            record = cast(Reply, self._agent.get_record(self.key, elements=[element]))
             if not record["exists"] or record["type"] in get_args(SetType):
                 return bool(record.get("value"))
         return _comparable(stored) in map(_comparable, self._agent.get(self.key, ()))

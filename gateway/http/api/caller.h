@@ -14,6 +14,7 @@ namespace waggle::gateway::http {
 // the command line, so that requests never share claims or cursors.
 struct Caller {
   [[nodiscard]] SwarmId swarm() const { return SwarmId(options.swarm); }
+  [[nodiscard]] ClientMemory& memory() const { return read_budget.memory; }
   [[nodiscard]] Result<std::unique_ptr<MessagePort>> open_port() const {
     return open_following_port(std::bind_front(backend.connect, swarm(), who));
   }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/limits.h"
 #include "base/parse_number.h"
 #include "base/text.h"
 #include "client/conversation.h"
@@ -123,6 +124,7 @@ class ChangeStream {
   // Returns false if the stream ends.
   bool send_next(const BodyWriter& write) {
     reader_.fetched_at = monotonic_now();
+    const ClientMemory::Charge page(caller_.memory(), 2 * limits::kChunkBytes);
     const Result<ChangeWatch::Changes> changes = pull(reader_.cursor, reader_.prefix);
     if (!changes && changes.error().code != Code::kNotFound) {
       if (!caller_.is_revoked()) write(error_event(changes.error()));
@@ -178,6 +180,7 @@ class ChangeStream {
     request.cursor = since;
     request.base = base_;
     request.prefix = prefix;
+    if (caller_.memory().is_short()) request.bytes_max = ClientMemory::kGuaranteedBytes;
     return ask<DeltaChunk>([&] { return request; }).transform([this](DeltaChunk chunk) {
       return ChangeWatch::Changes{std::move(chunk), conversation_.welcome().view};
     });

@@ -1,13 +1,35 @@
 #include "gateway/http/api/read_budget.h"
 
+#include <algorithm>
+#include <chrono>
+#include <variant>
+
 #include "protocol/messages/queries.h"
 #include "protocol/messages/updates.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/random.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
 namespace {
 
 constexpr std::uint64_t kJsonBytesPerItem = 1'024;
 constexpr std::uint64_t kFullSizeReads = 4;
+constexpr std::uint64_t kJsonBytesPerDocumentByte = 8;
+constexpr std::uint64_t kPageCost = 1 << 20;
+constexpr std::uint32_t kSmallPageKeys = 64;
+constexpr Millis kRoomWait{1'000};
+
+Error too_many_reads() {
+  return {Code::kOverloaded, "too many large reads in progress; retry later"};
+}
+
+bool asks_for_page(const Message& message) {
+  const auto* query = get_if<Query>(&message);
+  if (query == nullptr) return holds_alternative<DeltaRequest>(message);
+  const auto* list = std::get_if<ListQuery>(&query->ask);
+  return list != nullptr && (list->limit == 0 || list->limit > kSmallPageKeys);
+}
 
 std::uint64_t memory_cost(const std::vector<Change>& changes) {
   std::uint64_t bytes = changes.size() * kJsonBytesPerItem;
@@ -27,15 +49,52 @@ std::uint64_t memory_cost(const Message* message) {
 
 }  // namespace
 
+bool ReadBudget::is_short() const {
+  return bytes_in_use / kFullSizeReads > bytes_per_read || memory.is_short();
+}
+
+BudgetedPort::~BudgetedPort() {
+  set_charge(0);
+  if (is_favourite_) budget_.has_favourite = false;
+}
+
+void BudgetedPort::set_charge(std::uint64_t bytes) {
+  budget_.bytes_in_use += bytes - charge_.bytes();
+  charge_.set(bytes);
+}
+
+bool BudgetedPort::reserve() {
+  const Instant deadline = monotonic_now() + kRoomWait;
+  for (std::uint64_t backoff = 8; budget_.is_short();
+       backoff = std::min<std::uint64_t>(2 * backoff, 256)) {
+    is_favourite_ = !budget_.has_favourite.exchange(true);
+    if (is_favourite_) break;
+    if (monotonic_now() >= deadline) return false;
+    pause_for(std::chrono::milliseconds(1 + random_seed() % backoff));
+  }
+  set_charge(std::min(kPageCost, budget_.bytes_per_read));
+  return true;
+}
+
+Status BudgetedPort::send(const Message& message) {
+  if (charge_.bytes() > 0 || !asks_for_page(message) || reserve()) return port_->send(message);
+  refusal_ = too_many_reads();
+  return failed(Code::kUnavailable, refusal_->text);
+}
+
 Result<MessagePtr> BudgetedPort::receive(std::chrono::milliseconds timeout) {
   Result<MessagePtr> message = port_->receive(timeout);
-  const std::uint64_t cost = message ? memory_cost(message->get()) : 0;
-  if (cost == 0) return message;
-  charged_ += cost;
-  budget_.bytes_in_use += cost;
-  if (budget_.bytes_in_use / kFullSizeReads > budget_.bytes_per_read)
-    refusal_ = Error{Code::kOverloaded, "too many large reads in progress; retry later"};
-  if (charged_ > budget_.bytes_per_read)
+  const Message* const received = message ? message->get() : nullptr;
+  record_bytes_ += memory_cost(received);
+  if (const auto* page = get_if<QueryResult>(received))
+    document_bytes_ += page->document.size() * kJsonBytesPerDocumentByte;
+  if (record_bytes_ + document_bytes_ <= charge_.bytes()) return message;
+  set_charge(record_bytes_ + document_bytes_);
+  if (!is_favourite_ && charge_.bytes() > ClientMemory::kGuaranteedBytes && budget_.is_short()) {
+    is_favourite_ = !budget_.has_favourite.exchange(true);
+    if (!is_favourite_) refusal_ = too_many_reads();
+  }
+  if (record_bytes_ > budget_.bytes_per_read)
     refusal_ = Error{Code::kRejected,
                      "the result exceeds http.result_bytes; narrow or page the request, or stream "
                      "the keys from /v1/events"};

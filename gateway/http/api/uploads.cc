@@ -44,21 +44,31 @@ Status Uploads::add(const Caller& caller, std::string_view part, Instant now) {
     return failed(Code::kRejected,
                   fmt::format("the upload exceeds {} bytes (http.body_bytes)", body_bytes_));
 
+  expire(now);
   const MutexLock lock(mutex_);
-  std::erase_if(uploads_, [now](const auto& entry) { return entry.second.expires <= now; });
   const Name name{caller.who ? caller.who->key : "", at->id};
   const std::uint64_t cost = bytes.size() + kPartOverheadBytes;
-  std::uint64_t held = cost;
-  for (const auto& [other, upload] : uploads_) held += upload.cost;
+  const std::uint64_t held = charge_.bytes() + cost;
+  if (charge_.bytes() > body_bytes_ && charge_.memory().is_short())
+    return std::unexpected(ClientMemory::refusal());
   if (held > kFullSizeUploads * body_bytes_ ||
       (uploads_.size() >= kUploadsMax && !uploads_.contains(name)))
     return failed(Code::kOverloaded, "too many uploads are in progress; retry later");
   Upload& upload = uploads_.try_emplace(name, Upload{{}, 0, now + kUploadIdleTime}).first->second;
   if (!upload.parts.try_emplace(at->bytes, bytes).second) return {};
   upload.cost += cost;
+  charge_.add(cost);
   const Millis earned{kUploadIdleTime.count * std::ssize(bytes) / kPartBytesPerRenewal};
   upload.expires = std::min(upload.expires + earned, now + kUploadIdleTime);
   return {};
+}
+
+void Uploads::expire(Instant now) {
+  const MutexLock lock(mutex_);
+  std::erase_if(uploads_, [&](const auto& entry) WAGGLE_REQUIRES(mutex_) {
+    if (entry.second.expires <= now) charge_.remove(entry.second.cost);
+    return entry.second.expires <= now;
+  });
 }
 
 Result<std::string> Uploads::take(const Caller& caller, std::string_view header) {
@@ -66,6 +76,7 @@ Result<std::string> Uploads::take(const Caller& caller, std::string_view header)
   if (!end) return failed(Code::kRejected, "Waggle-Upload: " + end.error().text);
   MutexLock lock(mutex_);
   const auto found = uploads_.extract({caller.who ? caller.who->key : "", end->id});
+  if (found) charge_.remove(found.mapped().cost);
   lock.unlock();
   std::string body;
   if (found)

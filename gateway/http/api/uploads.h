@@ -18,10 +18,12 @@ namespace waggle::gateway::http {
 
 class Uploads {
  public:
-  explicit Uploads(const Settings& settings) : body_bytes_(settings.body_bytes) {}
+  explicit Uploads(const Settings& settings)
+      : body_bytes_(settings.body_bytes), charge_(*settings.memory) {}
 
   // `part` is the line "ID OFFSET", followed by the bytes. Parts may repeat and come in any order.
   [[nodiscard]] Status add(const Caller& caller, std::string_view part, Instant now);
+  void expire(Instant now);
   // `header` is "ID SIZE". Returns the whole body, and forgets the upload.
   [[nodiscard]] Result<std::string> take(const Caller& caller, std::string_view header);
 
@@ -36,6 +38,7 @@ class Uploads {
   const std::uint64_t body_bytes_;
   Mutex mutex_;
   std::map<Name, Upload> uploads_ WAGGLE_GUARDED_BY(mutex_);
+  ClientMemory::Charge charge_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

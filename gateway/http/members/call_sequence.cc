@@ -37,6 +37,16 @@ std::string reply_event(std::uint64_t seq, const Response& response, Json::Array
                      seen.empty() ? "" : R"(,"seen":)" + Json(std::move(seen)).dump());
 }
 
+bool is_stored_write(const CallBatch::Line& line) {
+  const auto* call = std::get_if<CallBatch::Call>(&line);
+  if (call == nullptr || !call->call.request || !call->call.request->command) return false;
+  const Command& command = *call->call.request->command;
+  RemoteCallPtr remote;
+  if (const auto* write = get_if<WriteCommand>(&command)) remote = write->remote;
+  if (const auto* update = get_if<UpdateCommand>(&command)) remote = update->remote;
+  return remote && remote->write.stored;
+}
+
 Response erased_reply(std::string_view reason) {
   return reply_response({Json::object({{"erased", true}}), Code::kUnknown,
                          fmt::format("the call has run, but its reply was erased: {}", reason)});
@@ -48,8 +58,17 @@ Result<std::uint64_t> CallSequence::accept(CallBatch batch) {
   if (batch.first_seq > accepted_ + 1)
     return failed(Code::kConflict,
                   fmt::format("line {} has not arrived; send it first", accepted_ + 1));
-  for (std::size_t next = accepted_ + 1 - batch.first_seq; next < batch.lines.size(); ++next)
+  const std::size_t first = accepted_ + 1 - batch.first_seq;
+  for (std::size_t next = first; next < batch.lines.size(); ++next) {
+    // Its client would repeat it after a refusal, behind the writes that follow it.
+    if (is_stored_write(batch.lines[next])) {
+      MemberCall& call = std::get<CallBatch::Call>(batch.lines[next]).call;
+      call.has_room = agent_.has_room();
+      if (!call.has_room && next == first) return std::unexpected(ClientMemory::refusal());
+      if (!call.has_room) break;
+    }
     std::visit([this](auto& line) { this->run(++accepted_, std::move(line)); }, batch.lines[next]);
+  }
   renew_grants_in_transit();
   return accepted_;
 }
@@ -57,7 +76,7 @@ Result<std::uint64_t> CallSequence::accept(CallBatch batch) {
 // A client cannot renew a claim before its grant has arrived, so its other requests do.
 void CallSequence::renew_grants_in_transit() {
   const Instant now = monotonic_now();
-  if (unconfirmed_bytes_ < kSlowDownloadBytes || now < next_renewal_) return;
+  if (replies_.bytes() < kSlowDownloadBytes || now < next_renewal_) return;
   next_renewal_ = now + kGrantRenewalInterval;
   for (const auto& [event, kept] : unconfirmed_)
     if (!kept.grant.is_null() && now - kept.at >= kGrantRenewalInterval) agent_.renew(kept.grant);
@@ -95,7 +114,7 @@ void CallSequence::run(std::uint64_t seq, CallBatch::Received received) {
   std::uint64_t resume_number = 0;
   while (!unconfirmed_.empty() && unconfirmed_.begin()->first <= confirmed_) {
     Unconfirmed kept = std::move(unconfirmed_.extract(unconfirmed_.begin()).mapped());
-    unconfirmed_bytes_ -= kept.bytes;
+    replies_.remove(kept.bytes);
     reply_events_.erase(kept.seq);
     if (!kept.reads.items.empty()) agent_.note_received(std::move(kept.reads));
     resume_number = std::max(resume_number, kept.resume_number);
@@ -129,7 +148,7 @@ void CallSequence::on_resume_changed(const ResumeChanged& changed) {
 }
 
 void CallSequence::reply(const Response& response, Unconfirmed kept, Json::Array seen) {
-  if (response.body.size() > kSmallReplyBytes && unconfirmed_bytes_ > kUnconfirmedReplyBytesMax) {
+  if (response.body.size() > kSmallReplyBytes && replies_.bytes() > kUnconfirmedReplyBytesMax) {
     discard(kept);
     return reply(erased_reply("too many earlier replies are unconfirmed"), {.seq = kept.seq});
   }
@@ -145,7 +164,7 @@ std::uint64_t CallSequence::keep(const char* name, std::string event, Unconfirme
   if (unconfirmed_.size() >= kUnconfirmedRepliesMax)
     member_.close({Code::kOverloaded, R"(too many replies were not confirmed with "received")"});
   kept.at = monotonic_now();
-  unconfirmed_bytes_ += kept.bytes;
+  replies_.add(kept.bytes);
   unconfirmed_.emplace(id, std::move(kept));
   member_.notify();
   return id;
@@ -157,7 +176,8 @@ void CallSequence::discard(Unconfirmed& kept) {
 }
 
 bool CallSequence::is_backlogged() const {
-  return unconfirmed_bytes_ > kUnconfirmedBacklogBytes;
+  return replies_.bytes() >
+         (replies_.memory().is_short() ? ClientMemory::kGuaranteedBytes : kUnconfirmedBacklogBytes);
 }
 
 bool CallSequence::is_sweep_due(Instant now) const {

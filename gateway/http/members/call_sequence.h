@@ -19,7 +19,7 @@ class CallSequence {
   CallSequence(Member& member, MemberAgent& agent) : member_(member), agent_(agent) {}
 
   // Skips the lines that it has had, and returns the number of the last line so far. Fails without
-  // running any if an earlier line is missing.
+  // running any if an earlier line is missing. Stops before a stored write that has no room.
   [[nodiscard]] Result<std::uint64_t> accept(CallBatch batch);
   // Adds an event that is kept like a reply.
   void on_resume_changed(const ResumeChanged& changed);
@@ -64,7 +64,7 @@ class CallSequence {
   std::uint64_t asked_ = 0;
   std::map<std::uint64_t, Unconfirmed> unconfirmed_;     // by event id
   std::map<std::uint64_t, std::uint64_t> reply_events_;  // their ids, by seq
-  std::size_t unconfirmed_bytes_ = 0;
+  ClientMemory::Charge replies_{member_.memory()};       // their bytes
   Instant next_sweep_{};
   Instant next_renewal_{};
 };

@@ -38,7 +38,7 @@ void EventLog::append(const Json& event, const CopyStamp& stamp) {
   const MutexLock lock(mutex_);
   if (entry.name == "lagged" && unread_bytes_ > 0 && entries_.back().name == "lagged") return;
   entry.id = ++last_id_;
-  bytes_ += logged_bytes(entry);
+  charge_.add(logged_bytes(entry));
   unread_bytes_ += logged_bytes(entry);
   entries_.push_back(std::move(entry));
   trim(entries_.back().at);
@@ -70,13 +70,18 @@ void EventLog::confirm(std::uint64_t id) {
 
 // The newest event stays, whatever its size.
 void EventLog::trim(Instant now) {
+  const bool is_exhausted = charge_.memory().is_exhausted();
+  const std::size_t unread_max = is_exhausted ? ClientMemory::kGuaranteedBytes : kUnreadBytesMax;
+  const std::size_t read_max =
+      charge_.memory().is_short() ? ClientMemory::kGuaranteedBytes : kReadBytesKept;
   while (entries_.size() > 1) {
     const Entry& oldest = entries_.front();
     const bool unread = oldest.id > last_read_;
-    if (unread ? unread_bytes_ <= kUnreadBytesMax
-               : bytes_ - unread_bytes_ <= kReadBytesKept && now - oldest.at <= kReadEventKeptFor)
+    if (unread
+            ? unread_bytes_ <= unread_max
+            : charge_.bytes() - unread_bytes_ <= read_max && now - oldest.at <= kReadEventKeptFor)
       break;
-    bytes_ -= logged_bytes(oldest);
+    charge_.remove(logged_bytes(oldest));
     if (unread) unread_bytes_ -= logged_bytes(oldest);
     last_dropped_ = oldest.id;
     entries_.pop_front();

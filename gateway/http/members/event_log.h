@@ -16,6 +16,7 @@
 #include "base/mutex.h"
 #include "base/time.h"
 #include "gateway/http/api/copy_stamps.h"
+#include "gateway/http/client_memory.h"
 
 namespace waggle::gateway::http {
 
@@ -30,7 +31,8 @@ class EventLog {
   };
 
   // `on_drained` is called when a read ends a backlog.
-  explicit EventLog(std::function<void()> on_drained) : on_drained_(std::move(on_drained)) {}
+  EventLog(ClientMemory& memory, std::function<void()> on_drained)
+      : on_drained_(std::move(on_drained)), charge_(memory) {}
 
   void append(const Json& event, const CopyStamp& stamp);
   // Adds a reply, or another event that must not be dropped. Returns the id. The caller bounds
@@ -63,7 +65,7 @@ class EventLog {
   std::uint64_t last_dropped_ WAGGLE_GUARDED_BY(mutex_) = 0;
   std::uint64_t last_read_ WAGGLE_GUARDED_BY(mutex_) = 0;
   std::uint64_t reader_ WAGGLE_GUARDED_BY(mutex_) = 0;
-  std::size_t bytes_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  ClientMemory::Charge charge_ WAGGLE_GUARDED_BY(mutex_);  // of `entries_`
   std::size_t unread_bytes_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 

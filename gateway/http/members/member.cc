@@ -34,9 +34,10 @@ Member::Member(const Caller& caller, AgentId agent, MemberOptions options,
       who_(caller.who),
       client_(caller.options),
       stamps_(caller.stamps),
+      memory_(caller.memory()),
       options_(std::move(options)),
       wake_(std::move(wake)),
-      events_(wake_),
+      events_(memory_, wake_),
       ttl_(options_.ttl),
       expires_(monotonic_now() + options_.ttl) {}
 

@@ -67,6 +67,7 @@ class Member {
   [[nodiscard]] const IdentityPtr& who() const { return who_; }
   [[nodiscard]] const MemberOptions& options() const { return options_; }
   [[nodiscard]] CopyStamp copy_stamp() const;
+  [[nodiscard]] ClientMemory& memory() const { return memory_; }
   // True if the caller has the token that opened it.
   [[nodiscard]] bool belongs_to(const Caller& caller) const;
 
@@ -143,6 +144,7 @@ class Member {
   const IdentityPtr who_;
   const ClientOptions client_;
   CopyStamps& stamps_;
+  ClientMemory& memory_;
   const MemberOptions options_;
   const std::function<void()> wake_;
   EventLog events_;

@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::size_t kMemberCallsMax = 16'384;
 constexpr std::size_t kMemberCallBytesMax = std::size_t{128} << 20;  // a value counts twice
+constexpr std::size_t kCallCopies = 3;  // in the request or the view, in the outbox and in transit
 constexpr std::size_t kRecentGrantsMax = 16;
 constexpr Millis kStateRequestOverdue{500};
 
@@ -56,14 +57,18 @@ AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices&
 
 }  // namespace
 
-MemberAgent::MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks)
-    : agent_(agent), timeout_(timeout), hooks_(std::move(hooks)), proposals_(agent) {}
+MemberAgent::MemberAgent(const Member& member, Millis timeout, Hooks hooks)
+    : agent_(member.agent()),
+      timeout_(timeout),
+      hooks_(std::move(hooks)),
+      proposals_(agent_),
+      open_calls_(member.memory()) {}
 
 Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
                                                        const ClientOptions& client,
                                                        MemberServices& services, Hooks hooks) {
   std::unique_ptr<MemberAgent> agent(
-      new MemberAgent(member.agent(), Millis{client.timeout_millis}, std::move(hooks)));
+      new MemberAgent(member, Millis{client.timeout_millis}, std::move(hooks)));
   MemberAgent* const self = agent.get();
   const std::function<void()>& wake = self->hooks_.wake;
   ClientOptions direct = client;
@@ -93,11 +98,18 @@ void MemberAgent::call(CallId id, MemberCall call, ReplyHandler on_reply) {
     return on_reply(
         failure_reply({Code::kOverloaded, "too many calls of this member are open; retry later"}));
   }
+  if (!call.urgent && !call.has_room && !has_room()) {
+    calls_->note_dropped(request);
+    return on_reply(failure_reply(ClientMemory::refusal()));
+  }
   if (request && request->operation->switches_events)
     return executor_->run(Json::object({{"op", request->operation->name}}),
                           [&](const Reply& reply) { on_reply({result_json(reply), reply.code}); });
   if (request && request->operation->subscribes)
     proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
+  const std::uint64_t bytes = request ? kCallCopies * json_bytes(request->arguments.json()) : 0;
+  open_calls_.add(bytes);
+  const std::shared_ptr<void> counted(nullptr, [this, bytes](void*) { open_calls_.remove(bytes); });
   auto on_result = [this, id, numbered = call.numbered, lookup = std::move(call.lookup),
                     report = std::move(on_reply)](const Reply& reply) {
     open_.erase(id);
@@ -111,7 +123,8 @@ void MemberAgent::call(CallId id, MemberCall call, ReplyHandler on_reply) {
   const CallQueue::CallId added =
       calls_->add(std::move(request), std::move(on_result),
                   {.start_by = call.numbered ? Instant::never() : monotonic_now() + timeout_,
-                   .urgent = call.urgent});
+                   .urgent = call.urgent,
+                   .kept = counted});
   if (const auto open = open_.find(id); open != open_.end()) open->second = added;
   start_calls();
 }

@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "gateway/http/client_memory.h"
 #include "gateway/http/members/member.h"
 #include "gateway/http/members/member_services.h"
 #include "gateway/http/members/proposal_notices.h"
@@ -59,6 +60,10 @@ class MemberAgent {
   // Leaves the swarm, and gives every open call its result.
   void close(Parting parting);
 
+  // False if a further call would be refused for lack of memory.
+  [[nodiscard]] bool has_room() const {
+    return open_calls_.bytes() < ClientMemory::kGuaranteedBytes || !open_calls_.memory().is_short();
+  }
   [[nodiscard]] bool holds_task();
   [[nodiscard]] Cursor cursor();
   // True if a state request among the events up to this id is still open.
@@ -82,7 +87,7 @@ class MemberAgent {
     Instant asked_at;
   };
 
-  MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);
+  MemberAgent(const Member& member, Millis timeout, Hooks hooks);
 
   void start_calls();
   // Reports `reply`, unless the lookup finds that its task or proposal does not exist.
@@ -96,6 +101,7 @@ class MemberAgent {
   const Millis timeout_;
   const Hooks hooks_;
   ProposalNotices proposals_;
+  ClientMemory::Charge open_calls_;
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;
   std::map<CallId, CallQueue::CallId> open_;

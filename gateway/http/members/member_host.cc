@@ -147,7 +147,8 @@ Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const Agen
   const MutexLock lock(mutex_);
   if (members_.size() >= members_max_)
     return failed(Code::kOverloaded, "too many members; retry later or raise http.members");
-  if (!services_) services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_);
+  if (!services_)
+    services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_, caller.memory());
   if (!thread_.joinable()) thread_ = std::jthread(std::bind_front(&MemberHost::run, this));
   if (names_.contains({caller.swarm(), id})) return exact_id_in_use(id);
   const auto wake = [wakeups = wakeups_, own = ++last_number_] { wakeups->add(own); };

@@ -17,8 +17,8 @@ namespace waggle::gateway::http {
 
 class MemberServices {
  public:
-  MemberServices(Backend backend, std::uint64_t result_bytes)
-      : backend_(std::move(backend)), read_budget_{result_bytes} {}
+  MemberServices(Backend backend, std::uint64_t result_bytes, ClientMemory& memory)
+      : backend_(std::move(backend)), read_budget_{result_bytes, memory} {}
   ~MemberServices() { stopping_ = true; }
 
   [[nodiscard]] const std::shared_ptr<AgentLoop>& loop() const { return loop_; }

@@ -14,9 +14,9 @@ namespace {
 
 constexpr Millis kKeepAlive{75'000};
 constexpr Millis kHostSilenceMin{30'000};
-constexpr std::uint64_t kFullSizeBodies = 256;          // held by all connections together
-constexpr std::uint64_t kSmallRequestBytes = 32 << 10;  // always accepted
-constexpr std::uint64_t kStreamedBytesHeld = 2 << 20;   // by a handler that reads in pieces
+constexpr std::uint64_t kFullSizeBodies = 256;  // held by all connections together
+constexpr std::uint64_t kSmallRequestBytes = ClientMemory::kGuaranteedBytes;  // always accepted
+constexpr std::uint64_t kStreamedBytesHeld = 2 << 20;  // by a handler that reads in pieces
 
 }  // namespace
 
@@ -73,8 +73,10 @@ OrResponse<std::string> Connection::read_body(std::size_t bytes) {
   std::string& body = uploaded_body_ ? *uploaded_body_ : parser_->body();
   if (auto read = read_until([&] { return parser_->is_complete() || body.size() >= bytes; }); !read)
     return std::unexpected(std::move(read.error()));
-  if (!parser_->is_complete() && request_bytes_ > kStreamedBytesHeld)
-    bytes_held_ -= std::exchange(request_bytes_, kStreamedBytesHeld) - kStreamedBytesHeld;
+  if (!parser_->is_complete() && request_.bytes() > kStreamedBytesHeld) {
+    bytes_held_ -= request_.bytes() - kStreamedBytesHeld;
+    request_.set(kStreamedBytesHeld);
+  }
   if (body.size() <= bytes) return std::exchange(body, {});
   std::string piece = body.substr(0, bytes);
   body.erase(0, bytes);
@@ -85,7 +87,7 @@ OrResponse<void> Connection::read_until(const std::function<bool()>& reached) {
   TransferDeadline deadline(Millis{settings_.timeout_millis});
   while (true) {
     if (auto fed = parser_->feed(input_); !fed || reached()) return fed;
-    if (request_bytes_ > kSmallRequestBytes) yield_fiber();
+    if (request_.bytes() > kSmallRequestBytes) yield_fiber();
     const std::int64_t before = std::ssize(input_);
     const Transfer read = stream_.read(input_, deadline.at());
     if (parser_->has_head()) deadline.note_progress(std::ssize(input_) - before);
@@ -103,21 +105,25 @@ OrResponse<void> Connection::read_until(const std::function<bool()>& reached) {
 }
 
 Status Connection::hold_request(std::size_t bytes) {
-  request_bytes_ += bytes;
+  request_.add(bytes);
   const std::uint64_t held = bytes_held_ += bytes;
-  if (request_bytes_ > kSmallRequestBytes && held > kFullSizeBodies * settings_.body_bytes)
+  if (request_.bytes() <= kSmallRequestBytes) return {};
+  if (settings_.memory->is_exhausted()) return std::unexpected(ClientMemory::refusal());
+  if (held > kFullSizeBodies * settings_.body_bytes)
     return failed(Code::kOverloaded, "too many large requests in progress; retry later");
   return {};
 }
 
 void Connection::release_request() {
-  bytes_held_ -= std::exchange(request_bytes_, 0);
+  bytes_held_ -= request_.bytes();
+  request_.set(0);
   parser_.reset();
   uploaded_body_.reset();
   body_requested_ = false;
 }
 
 bool Connection::write(std::string_view bytes) {
+  const ClientMemory::Charge unsent(*settings_.memory, bytes.size());
   return !stream_.is_abandoned(host_silence(settings_)) &&
          stream_.write(bytes, Millis{settings_.timeout_millis}) == Transfer::kDone;
 }

@@ -66,7 +66,7 @@ class Connection {
   // Returns true if the connection can take another request.
   [[nodiscard]] bool serve_one(Handler& handler, Millis idle_timeout);
   [[nodiscard]] OrResponse<void> read_until(const std::function<bool()>& reached);
-  // Fails if the request bodies of all connections together are too large.
+  // Fails if the request bodies of all connections together are too large, or memory is exhausted.
   [[nodiscard]] Status hold_request(std::size_t bytes);
   void release_request();
   [[nodiscard]] bool write(std::string_view bytes);
@@ -76,7 +76,7 @@ class Connection {
   const std::optional<uid_t> user_;
   const Settings& settings_;
   std::atomic<std::uint64_t>& bytes_held_;
-  std::uint64_t request_bytes_ = 0;  // this connection's part of bytes_held_
+  ClientMemory::Charge request_{*settings_.memory};  // this connection's part of bytes_held_
   std::atomic<Instant> idle_since_;
   std::string input_;  // received but not parsed
   std::optional<RequestParser> parser_;
