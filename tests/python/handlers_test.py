@@ -82,7 +82,7 @@ class HandlersTest(Case):
         self.release.set()
         self.assertEqual(self.bob.sync("k", timeout=PATIENCE).outcome, "resolved")
 
-    @mock.patch("waggle._handlers.RUNNING_MAX", 2)
+    @mock.patch("waggle._handler_tasks.RUNNING_MAX", 2)
     def test_hung_tasks_are_cancelled_when_their_places_are_needed(self):
         def check():
             for _ in range(4):

@@ -72,6 +72,29 @@ class ListingTest(Case):
         self.assertFalse(self.is_checked_against_the_listing("p/x", r"p/\*", escape=True))
         self.assertTrue(self.is_checked_against_the_listing("p/*", r"p/\*", escape=True))
 
+    def test_a_restarted_agent_has_the_same_records(self):
+        for key, value in (("text", "é"), ("empty", ""), ("json", {"a": 1}), ("raw", b"\0\xff")):
+            self.ada.put(key, value)
+        self.ada.put("expiring", 1, ttl=600)
+        self.ada.put("labelled", 1, metadata={"by": "ada"})
+        self.ada.incr("count")
+        with self.join("eve", data=self.directory / "eve") as eve:
+            before, digest = eve.list_records("*")["records"], eve.status()["digest"]
+        eve = self.join("eve", data=self.directory / "eve")
+        self.assertEqual((len(before), eve.status()["digest"]), (7, digest))
+        self.assertEqual(eve.list_records("*", limit=3, reverse=True)["records"], before[:-4:-1])
+        self.assertEqual(eve.list_records("*")["records"], before)
+
+    def test_a_test_for_elements_reads_only_those(self):
+        for kind in ("set", "grow-set", "remove-wins-set"):
+            tags = self.ada.shared_set(kind, kind)
+            tags.add("a", "b", "c")
+            self.assertEqual(["a" in tags, "x" in tags], [True, False])
+            read = self.json("state", "get", kind, "--element", "c", "--element", "x")
+            self.assertEqual(read["value"], ["c"])
+            self.assertEqual(sorted(tags), ["a", "b", "c"])
+        self.assertNotIn("a", self.ada.shared_set("absent"))
+
     def test_the_command_refuses_what_has_no_meaning(self):
         self.assertIn("lone backslash", self.waggle("state", "ls", "--escape", "a\\").stderr)
         self.assertIn("excludes", self.waggle("state", "ls", "--keys-only", "--long").stderr)

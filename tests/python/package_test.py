@@ -46,6 +46,16 @@ class PackageTest(Case):
                               cwd=ROOT / "bindings/python", capture_output=True, timeout=PATIENCE)
         self.assertIn(f"has no native module for {sys.implementation.cache_tag}", done.stderr)
 
+    def test_a_blocking_program_loads_neither_asyncio_nor_the_reply_types(self):
+        self.serve("--memory")
+        loaded = self.python("-c", f"""if True:
+            import sys, waggle
+            with waggle.Agent("ada", "{self.endpoint}", timeout={PATIENCE}) as ada:
+                ada.put("k", 1)
+            print(*sys.modules)""").split()
+        self.assertFalse({"asyncio", "waggle.replies"} & set(loaded))
+        self.assertTrue(all(hasattr(waggle, name) for name in waggle.__all__))
+
     def test_the_example_runs(self):
         self.assertEqual(self.python(ROOT / "examples/python_swarm.py"),
                          "vote: approved\npages: 127\nregions: ['north', 'south', 'west']\n")

@@ -72,6 +72,34 @@ class Work(program.Case):
                 batch.task_add("short", task_id=task_id)
         return ids
 
+    def test_a_pool_asks_for_all_its_free_slots_at_once_within_its_count(self) -> None:
+        self.add_short(12)
+        together = threading.Barrier(6, timeout=PATIENCE)
+        unanswered, ask = [], waggle._pool.Pool._ask
+
+        def counting(pool, *arguments, **options):
+            ask(pool, *arguments, **options)
+            unanswered.append(len(pool._claims))
+
+        with mock.patch.object(waggle._pool.Pool, "_ask", counting):
+            outcomes = self.ada.work(lambda task: together.wait(), workers=8, count=6)
+        self.assertEqual((outcomes, max(unanswered)), ({"done": 6}, 5))
+        self.assertEqual(len(self.json("task", "ls", "--stage", "ready")["tasks"]), 6)
+
+    def test_an_idle_pool_sleeps_until_its_stop_event_wakes_it(self) -> None:
+        stop, pauses, pause = threading.Event(), [], waggle._pool.Pool.pause
+
+        def recording(pool):
+            pauses.append(pause(pool))
+            return pauses[-1]
+
+        with (mock.patch.object(waggle._pool.Pool, "pause", recording),
+              mock.patch("waggle._pool._IDLE_STEP_SECONDS", 10 * program.HANG_LIMIT)):
+            working = self.background.submit(self.ada.work, print, wait=3600, stop=stop)
+            self.until(lambda: pauses and pauses[-1] > 1, "the pool sleeps")
+            stop.set()
+            self.assertEqual(working.result(PATIENCE), {})
+
     def test_short_tasks_run_once_and_in_order_and_count_leaves_the_rest(self) -> None:
         ids, ran = self.add_short(120), []
         self.assertEqual(self.ada.work(lambda task: ran.append(task.id), count=97, batch=10),

@@ -96,6 +96,34 @@ std::int64_t count_at(const Serving& serving) {
 
 }  // namespace
 
+BOOST_AUTO_TEST_CASE(each_of_many_writes_applies_once_and_in_order_when_answers_are_lost) {
+  const Serving serving;
+  int answers = 0;
+  int submits = 0;
+  auto client = client_over(
+      serving,
+      [&](const Message& message) {
+        if (holds_alternative<Submit>(message)) ++submits;
+        return true;
+      },
+      [&](const Message& message) {
+        return !holds_alternative<SubmitResult>(message) || ++answers % 3 != 2;
+      });
+  std::vector<Entry> entries(600, incr(1).front());
+  entries[300] = Entry{Key("n"), ExpectVersion{Revision(1)}, DeleteOp{}, {}};
+  std::vector<Code> codes;
+  const Status written =
+      client->write_each(entries, kPatienceMillis, [&](const Entry& entry, const Outcome& outcome) {
+        BOOST_TEST(&entry == &entries[codes.size()]);
+        codes.push_back(outcome.code);
+      });
+  BOOST_REQUIRE(written.has_value());
+  BOOST_TEST(codes.size() == 600u);
+  BOOST_CHECK(codes.at(300) == Code::kConflict);
+  BOOST_TEST(count_at(serving) == 599);
+  BOOST_TEST(submits < 60);
+}
+
 BOOST_AUTO_TEST_CASE(a_write_whose_answers_are_lost_takes_effect_once) {
   const Serving serving;
   int answers = 0;

@@ -151,13 +151,36 @@ await scenario("a pool takes one task ahead of an unanswered report, and no more
   };
   const limits = { workers: 1, count: 3, batch: 1, wait: 5000 };
   const stop = new AbortController().signal;
-  const outcomes = runPool(async (wait) => waits.push(wait), attempt, limits, stop);
+  const next = async (wait) => (waits.push(wait), { grant: {} });
+  const outcomes = runPool({ next, extra: assert.fail }, attempt, limits, stop);
   await until(() => answers.length === 2);
   assert.deepEqual(waits.slice(1), [0]);
   answers[0]("done");
   await until(() => answers.length === 3);
   for (const answer of answers) answer("done");
   assert.deepEqual(await outcomes, { done: 3 });
+});
+
+await scenario("a pool asks for all its free slots at once, within its count", async () => {
+  for (const [workers, count, expected] of [
+    [8, 20, 7],
+    [8, 3, 2],
+  ]) {
+    const stop = new AbortController();
+    const asked = [];
+    const source = {
+      next: async () => ({ grant: { ready: 100 } }),
+      extra: () => new Promise((resolve) => asked.push(resolve)),
+    };
+    const attempt = () => aborted(stop.signal).then(() => "done");
+    const outcomes = runPool(source, attempt, { workers, count, batch: 1, wait: 0 }, stop.signal);
+    await until(() => asked.length > 0);
+    assert.equal(asked.length, expected);
+    for (const grant of asked) grant({ grant: {} });
+    await sleep(0);
+    stop.abort();
+    assert.deepEqual(await outcomes, { done: expected + 1 });
+  }
 });
 
 await scenario(

@@ -11,6 +11,7 @@
 
 #include "base/json/json_number.h"
 #include "base/json/json_pointer.h"
+#include "base/json/object_writer.h"
 #include "base/limits.h"
 
 namespace waggle {
@@ -221,6 +222,34 @@ BOOST_AUTO_TEST_CASE(typed_text_is_a_number_only_if_that_does_not_change_it) {
     BOOST_TEST(json_or_text(json).dump() == json);
   BOOST_TEST(json_or_text("42\r\n").dump() == "42");
   BOOST_TEST(json_or_text("{ \"a\": 1.0 }\n").dump() == R"({"a":1})");
+}
+
+BOOST_AUTO_TEST_CASE(a_byte_is_escaped_alike_at_every_position_of_a_long_text) {
+  for (int byte = 0; byte < 256; ++byte) {
+    const std::string alone(1, static_cast<char>(byte));
+    const std::string quoted = Json(alone).dump();
+    for (std::size_t at = 0; at <= 17; ++at) {
+      const std::string before(at, '~'), after(17 - at, ' ');
+      BOOST_TEST(Json(before + alone + after).dump() ==
+                 '"' + before + quoted.substr(1, quoted.size() - 2) + after + '"');
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_line_writer_gives_the_text_of_a_tree) {
+  const auto fill = [](auto& out) {
+    out.set("text", "a\"\n\x7f")
+        .set("number", 7)
+        .set("yes", true)
+        .set("list", Json::Array{Json(1)});
+  };
+  Json tree;
+  fill(tree);
+  std::string text;
+  LineWriter line(text);
+  fill(line);
+  line.finish();
+  BOOST_TEST(text == tree.dump());
 }
 
 BOOST_AUTO_TEST_SUITE_END()

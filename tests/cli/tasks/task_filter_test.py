@@ -1,5 +1,7 @@
 """The filters of `task ls` and `task retry`."""
 
+import random
+
 import program
 
 
@@ -19,6 +21,21 @@ class TaskFilters(program.Case):
 
     def listed(self, *flags: str) -> list[str]:
         return [line.split()[0] for line in self.out("task", "ls", *flags).splitlines()[1:]]
+
+    def test_a_limit_gives_the_start_of_the_whole_list(self) -> None:
+        dice, ada = random.Random(1), self.attached_agent("ada")
+        ada.send(*[{"op": "task_add", "title": "x" * 200, "task_id": f"t{n}", "id": n,
+                    "priority": dice.randint(-2, 2)} for n in range(1_500)])
+        ada.wait_for("settled", id=1_499)
+        self.out("task", "change", "t700", "--priority", "3")
+        whole = self.listed()
+        self.assertEqual((len(whole), whole[0]), (1_503, "t700"))
+        for limit in (1, 10, 1_400):
+            self.assertEqual(self.listed("--limit", str(limit)), whole[:limit])
+        commits = self.json("status")["counters"]["submits"]
+        self.assertEqual(len(self.out("task", "cancel", "--all", "--of", "t*").split()), 1_500)
+        self.assertLess(self.json("status")["counters"]["submits"] - commits, 50)
+        self.assertEqual(self.listed(), ["b", "c", "a"])
 
     def test_each_filter_selects_its_tasks(self) -> None:
         self.add("d", "other")
