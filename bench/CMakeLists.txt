@@ -25,6 +25,13 @@ target_link_libraries(waggle_members PRIVATE waggle_allocator
 waggle_use_precompiled(waggle_pch waggle_members)
 add_dependencies(waggle_members waggle_cli)
 
+# The C++ readers of `./dev bench catch-up`, which installs hiredis.
+pkg_check_modules(hiredis QUIET IMPORTED_TARGET hiredis)
+if(hiredis_FOUND)
+  add_executable(waggle_catch_up EXCLUDE_FROM_ALL catch_up/reader.cc)
+  target_link_libraries(waggle_catch_up PRIVATE waggle PkgConfig::hiredis)
+endif()
+
 # Speed is measured by `./dev bench`; this only shows that the program works.
 if(WAGGLE_BUILD_TESTS AND NOT WAGGLE_SANITIZE)
   add_dependencies(waggle_long_tier waggle_bench waggle_members)

@@ -2,8 +2,10 @@
 
 #include <array>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <iterator>
+#include <sstream>
 #include <stdexcept>
 #include <thread>
 
@@ -44,9 +46,10 @@ std::uint16_t unused_port() {
 
 std::string server_program(OtherServer::Kind kind) {
   const char* name = kind != OtherServer::Kind::kEtcd ? "redis-server" : "etcd";
-  for (const char* directory : {"/usr/bin/", "/usr/local/bin/", "/usr/sbin/"})
-    if (std::string path = std::string(directory) + name; access(path.c_str(), X_OK) == 0)
-      return path;
+  const char* directories = std::getenv("PATH");
+  std::istringstream list(directories != nullptr ? directories : "");
+  for (std::string path; std::getline(list, path, ':');)
+    if (access(path.append("/").append(name).c_str(), X_OK) == 0) return path;
   return {};
 }
 
