@@ -159,8 +159,8 @@ ClaimResult read(wire::ClaimResult::Reader from) {
           .prefetched = read_list(from.getPrefetched(), limits::kTasksPerWait, "prefetched tasks",
                                   read_prefetched),
           .held_back = from.getHeldBack(),
-          .swarm = SwarmMark(from.getSwarm()),
-          .ready = from.getReady()};
+          .ready = from.getReady(),
+          .swarm = SwarmMark(from.getSwarm())};
 }
 
 }  // namespace waggle::codec

@@ -89,9 +89,9 @@ struct ClaimResult {
   std::map<std::string, Stub> detached_results{};
   std::vector<PrefetchedTask> prefetched{};
   bool held_back = false;  // tasks are ready, and `text` says why this worker got none
-  SwarmMark swarm{};       // of a task that was taken
   // With a task: 0 if no further one is ready for this worker, or else at least their number.
   std::uint32_t ready = 0;
+  SwarmMark swarm{};  // of a task that was taken
 
   [[nodiscard]] TaskAttempt attempt() const {  // REQUIRES: a task was taken
     return {pattern.substr(kTaskKeys.size()), token, swarm};
