@@ -38,9 +38,9 @@ waggle_python_tests(guarantees ${environment})
 waggle_early_tests("^guarantees_")
 
 # waggle_seeded_test(<name> <script> <first seed> <seeds> <further seeds> <argument>...)
-# The further seeds belong to the long tier.
+# The further seeds belong to the long tier. Shortening a failure could outlast the timeout.
 function(waggle_seeded_test name script first seeds further)
-  set(command COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_${script}" ${ARGN})
+  set(command COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_${script}" --no-shorten ${ARGN})
   waggle_add_test(guarantees_${name} ${command} --seed ${first} --seeds ${seeds})
   if(further)
     math(EXPR next "${first} + ${seeds}")
