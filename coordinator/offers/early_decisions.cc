@@ -121,7 +121,8 @@ std::optional<EarlyDecisions::Late> EarlyDecisions::outcome_of(const AgentId& me
                    refused_outcome(answer, key->version, Reason::kInvalid, kOnlyWholeWrites)}};
     const bool took = content_hash(offer.value) == key->content;
     return Late{{decision.round, compared_outcome(answer, took, key->version)},
-                key->by_silence && !took};
+                key->by_silence && !took,
+                &decision};
   }
   return std::nullopt;
 }

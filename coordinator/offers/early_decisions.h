@@ -38,6 +38,7 @@ class EarlyDecisions final : public SwarmService {
   [[nodiscard]] bool misses(const AgentId& member, RoundId round) const;
   struct Late : SpentOffers::Spent {
     bool stands = false;  // it lost only to members without an offer, and is not spent
+    const Decision* decision = nullptr;  // until on_answer(); null if the offer is refused
   };
   // The outcome of an offer in the member's answer to `round`, if it was made before a decision.
   [[nodiscard]] std::optional<Late> outcome_of(const AgentId& member, RoundId round,

@@ -25,12 +25,12 @@ bool only_grows(ValueType type) {
 }
 
 // A later observation is a new report, and so is the same count by another process.
-std::uint64_t report_hash(const RoundInput& input) {
-  const OfferHints& hints = input.offer.hints;
+std::uint64_t report_hash(const Offer& report, std::uint64_t run) {
+  const OfferHints& hints = report.hints;
   CanonicalBytes bytes;
-  bytes.u64(content_hash(input.offer.value).low);
+  bytes.u64(content_hash(report.value).low);
   bytes.u64(hints.timestamp.value_or(Hlc{}).bits);
-  bytes.u64(hints.total == TotalKind::kSinceStart ? input.run : std::to_underlying(hints.total));
+  bytes.u64(hints.total == TotalKind::kSinceStart ? run : std::to_underlying(hints.total));
   for (const auto& [name, count] : hints.clock) {
     bytes.text(name);
     bytes.u64(count);
@@ -137,7 +137,8 @@ std::vector<TrackedOffer> recognize_repeats(const RepeatContext& context, RoundQ
         (is_counter(type) && is_live(question.present)))
       continue;
     TrackedOffer one{i, LastOffers::id_of(context.key, input.agent, input.is_report),
-                     input.is_report ? report_hash(input) : input.offer.id().bits, is_vote};
+                     input.is_report ? report_hash(input.offer, input.run) : input.offer.id().bits,
+                     is_vote};
     const LastOffer* last = note_before(context, one.id);
     if (last == nullptr && input.is_report && input.assigned_name)
       last = note_of_other_name(context, input.agent, one.content);
@@ -162,6 +163,26 @@ std::vector<TrackedOffer> recognize_repeats(const RepeatContext& context, RoundQ
                            !(only_grows(type) && is_live(question.present));
   }
   return tracked;
+}
+
+void note_late_report(LastOffers& notes, const Reporter& reporter, const Answer& report,
+                      const coord::EarlyDecisions::Late& late) {
+  const Hlc asked = late.decision->asked;
+  const Revision version = late.outcome.version;
+  const LastOffer note{report_hash(report.offer, reporter.run),
+                       asked,
+                       asked,
+                       std::max(late.decision->head, version),
+                       late.outcome.fate != OfferFate::kTaken,
+                       version != Revision()};
+  const Hash128 id = LastOffers::id_of(report.key, reporter.agent, /*is_report=*/true);
+  const LastOffer* const before = notes.find(id);
+  if (before != nullptr && (before->content == note.content || before->round_time >= asked)) return;
+  if (reporter.assigned_name) {
+    if (before != nullptr) notes.erase(LastOffers::id_of_content(report.key, before->content));
+    notes.put(LastOffers::id_of_content(report.key, note.content), note);
+  }
+  notes.put(id, note);
 }
 
 void leave_out_repeats(std::vector<TrackedOffer>& tracked, RoundQuestion& question) {

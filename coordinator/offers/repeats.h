@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "coordinator/offers/early_decisions.h"
 #include "coordinator/offers/last_offers.h"
 #include "resolver/round.h"
 
@@ -43,5 +44,14 @@ struct RepeatContext {
                                                           RoundQuestion& question);
 // Call it afterwards. An answer that abstains becomes kBehind.
 void leave_out_repeats(std::vector<TrackedOffer>& tracked, RoundQuestion& question);
+
+struct Reporter {
+  const AgentId& agent;
+  std::uint64_t run;
+  bool assigned_name;
+};
+// Notes a report that an early decision did not wait for, as if it had come in time.
+void note_late_report(coord::LastOffers& notes, const Reporter& reporter, const Answer& report,
+                      const coord::EarlyDecisions::Late& late);
 
 }  // namespace waggle

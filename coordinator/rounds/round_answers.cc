@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/offers/offer_results.h"
+#include "coordinator/offers/repeats.h"
 #include "protocol/storage/revision_bump.h"
 
 namespace waggle::coord {
@@ -45,8 +46,8 @@ std::size_t merge_state_bytes(Round& round, const Key& key, const Record* record
 }
 
 // Returns true, and adds its outcome, if a round has decided the key since the offer was made.
-bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, RoundId round,
-                  const Answer& answer, const std::optional<OfferOutcome>& refusal,
+bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, const Reporter& reporter,
+                  RoundId round, const Answer& answer, const std::optional<OfferOutcome>& refusal,
                   OutcomesByRound& outcomes) {
   if (answer.kind != AnswerKind::kOffer) return false;
   const Hlc id = answer.offer.id();
@@ -57,6 +58,8 @@ bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, RoundId rou
   }
   auto late = swarm.early_decisions.outcome_of(process.second, round, answer);
   if (!late) return false;
+  if (id == Hlc{} && !refusal && late->decision != nullptr)
+    note_late_report(swarm.last_offers, reporter, answer, *late);
   if (late->stands && !refusal) {
     if (id != Hlc{})
       swarm.last_offers.put_standing(
@@ -91,16 +94,18 @@ void RoundAnswers::on_state_response(const Session& session, const StateResponse
   if (response.delta && !needed && !is_late) return step_.count("ignored_round_answers");
   if (intake_.full()) settler_.forget_joined_offers();
   const SpentOffers::Process process{session.offer_owner(), session.agent};
+  const Reporter reporter{session.agent, session.run(), session.options.assigned_name};
   OutcomesByRound outcomes;
-  AnswerIntake::Taken taken = intake_.take(
-      session, response, asked != nullptr ? asked->asking.scope : 0,
-      [&](const Answer& answer, std::uint64_t& new_keys) {
-        Screening screening = screen(*swarm, session, asked, answer, new_keys);
-        if (screening.ignored && !screening.refusal) return screening;
-        return settle_spent(*swarm, process, response.round, answer, screening.refusal, outcomes)
-                   ? Screening{.ignored = true}
-                   : screening;
-      });
+  AnswerIntake::Taken taken =
+      intake_.take(session, response, asked != nullptr ? asked->asking.scope : 0,
+                   [&](const Answer& answer, std::uint64_t& new_keys) {
+                     Screening screening = screen(*swarm, session, asked, answer, new_keys);
+                     if (screening.ignored && !screening.refusal) return screening;
+                     return settle_spent(*swarm, process, reporter, response.round, answer,
+                                         screening.refusal, outcomes)
+                                ? Screening{.ignored = true}
+                                : screening;
+                   });
   send_offer_results(step_, session, std::move(outcomes));
   step_.count("answer_entries_received", response.answers.size());
   Round* const round = asked != nullptr ? rounds_.find(response.round) : nullptr;
@@ -221,7 +226,8 @@ void RoundAnswers::on_belated_answer(RoundId round, Swarm& swarm, const AgentId&
                                      MemberAnswer answer) {
   OutcomesByRound outcomes;
   for (const ListedAnswer& entry : answer.list->entries)
-    settle_spent(swarm, {answer.process, agent}, round, *entry.answer, {}, outcomes);
+    settle_spent(swarm, {answer.process, agent}, {agent, answer.run, answer.assigned_name}, round,
+                 *entry.answer, {}, outcomes);
   swarm.early_decisions.on_answer(agent, round);
   if (const Session* session =
           step_.sessions().of_offer_owner(swarm.ledger.id(), agent, answer.process))

@@ -8,6 +8,7 @@
 
 #include "coordinator/offers/last_offers.h"
 #include "protocol/messages/updates.h"
+#include "protocol/rounds/answer_delta.h"
 #include "protocol/values/detached.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
@@ -80,6 +81,34 @@ BOOST_FIXTURE_TEST_CASE(a_late_answer_spends_its_offer_without_a_disk_sync, Trio
   answer("c", decide_without_c(), {offers("q/x", "barn", 0)});
   BOOST_TEST(fate("c") == "lost");
   BOOST_TEST(last.persist.rows.empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_report_counts_once_whether_or_not_an_early_decision_waited_for_it) {
+  for (const bool is_late : {false, true}) {
+    Trio bench;
+    const auto report = [&](RoundId round) {
+      const Answer answer{Key("q/x"), AnswerKind::kOffer, Offer{{ContentType::kText, "barn"}}};
+      StateResponse response{bench.session("c"), round, AnswerKind::kSame, {answer}};
+      response.delta.emplace().digest = answer_hash(answer);
+      response.delta->last = true;
+      bench.receive("c", response);
+      bench.close();
+    };
+    bench.write("a", 1, "q/x", "oak", 0);
+    RoundId round = bench.ask("a", 1, {"q/x"});
+    if (!is_late) report(round);
+    for (const char* member : {"a", "b"}) bench.answer(member, round);
+    if (is_late) report(round);
+
+    // After an edit the report abstains, so it cannot make a majority with a new offer.
+    bench.write("a", 2, "q/x", "elm", bench.head());
+    round = bench.ask("a", 2, {"q/x"});
+    report(round);
+    bench.answer("b", round, {Trio::offers("q/x", "barn", 9)});
+    bench.answer("a", round);
+    bench.wait(1'000);
+    BOOST_TEST(bench.value("q/x") == "elm", "late: " << is_late);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_late_offer_for_a_detached_value_is_refused_also_after_a_restart) {
