@@ -37,7 +37,7 @@ set(mutated_sources
   agent/reading/received_basis.cc agent/writing/submitter.cc
   coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc features/tree/rules.cc
   agent/following/partial_follower.cc features/realtime/store.cc
-  coordinator/rounds/round_conclusion.cc
+  coordinator/rounds/round_settler.cc
   coordinator/rounds/round_settlement.cc coordinator/offers/spent_offers.cc
   agent/rounds/offer_bases.cc agent/rounds/round_responder.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")

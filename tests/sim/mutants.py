@@ -198,13 +198,13 @@ MUTANTS = [
         ("coordinator/offers/spent_offers.cc", "is_due_again(spent.heartbeats, heartbeat)",
          "false")]),
     ("an early decision does not spend the missing offers", "", [
-        ("coordinator/rounds/round_conclusion.cc",
+        ("coordinator/rounds/round_settler.cc",
          "swarm.early_decisions.add(std::move(decision), missing);", ";")]),
     ("a round overwrites what was written after it asked", "", [
         ("coordinator/rounds/round_settlement.cc",
          "if (present->version > round.asking.head) return moved;", ";")]),
     ("a weighed offer is no ancestor", "", [
-        ("coordinator/rounds/round_conclusion.cc",
+        ("coordinator/rounds/round_settler.cc",
          "for (const Settlement::Weighed& weighed : settlement.weighed)\n"
          "      swarm.committer.remember_offers(settlement, weighed);", ";")]),
     ("a repeated report counts as changed", "", [
