@@ -7,11 +7,15 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from decimal import Decimal
-from typing import Any, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
-from . import replies
-from ._returns import returns
+from ._returns import UnloadedReplies, returns
 from .values import OMITTED, Duration
+
+if TYPE_CHECKING:
+    from . import replies
+else:
+    replies = UnloadedReplies()
 
 R = TypeVar("R", covariant=True)
 
@@ -26,7 +30,8 @@ class Operations(ABC, Generic[R]):
     @returns(replies.GetReply)
     def get_record(
         self, key: str | None = None, *, keys: Sequence[str] | None = None,
-        field: str | Sequence[str] | None = None, at: str | int | None = None,
+        field: str | Sequence[str] | None = None,
+        elements: Sequence[object] | Mapping[str, Any] | None = None, at: str | int | None = None,
         at_least: int | None = None, timeout: Duration | None = None,
     ) -> R:
         """Read a value."""

@@ -1192,6 +1192,7 @@ class TaskGrantReply(Reply):
     results: dict[str, Any]
     results_omitted: list[str]
     prefetched: int
+    ready: int
 
     @overload
     def __getitem__(self, name: Literal[
@@ -1205,7 +1206,9 @@ class TaskGrantReply(Reply):
     def __getitem__(self, name: Literal["code"]) -> Code: ...
 
     @overload
-    def __getitem__(self, name: Literal["token", "ttl_ms", "attempt", "prefetched"]) -> int: ...
+    def __getitem__(self, name: Literal[
+        "token", "ttl_ms", "attempt", "prefetched", "ready"
+    ]) -> int: ...
 
     @overload
     def __getitem__(self, name: Literal["checkpoint"]) -> RegisterValue: ...

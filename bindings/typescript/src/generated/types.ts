@@ -13,6 +13,8 @@ export type Arguments = {
     keys?: readonly string[];
     /** Use this field of the map, or this path through nested maps */
     field?: string | readonly string[];
+    /** Of a set, return only these elements, if it has them */
+    elements?: readonly (string | object)[];
     /** Read the value as it was at this revision */
     at?: string | number | bigint;
     /** Wait for this revision */
@@ -3482,6 +3484,8 @@ export type TaskGrantReply = {
   results_omitted?: string[];
   /** Number of further tasks that the agent has prefetched with this one */
   prefetched?: number;
+  /** Set if further tasks are ready for this agent, to at least their number */
+  ready?: number;
 };
 
 /** The results of tasks. After a timeout, `pending` names those that are still open */
