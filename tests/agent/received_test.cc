@@ -90,7 +90,8 @@ struct KeptBench {
     return received.record;
   }
   void hold(const std::string& name, std::uint64_t version) {
-    replica.restore(at, Key(name), BoundsBench::change(name, version, "held").record);
+    replica.restore(at);
+    replica.restore(Key(name), BoundsBench::change(name, version, "held").record);
   }
 
   Cursor at{Epoch(1), Revision(2)};

@@ -148,7 +148,7 @@ inline constexpr int kFields<EphemeralState> = 6;
 template <>
 inline constexpr int kFields<ClaimRequest> = 20;
 template <>
-inline constexpr int kFields<ClaimResult> = 18;
+inline constexpr int kFields<ClaimResult> = 19;
 template <>
 inline constexpr int kFields<PrefetchedTask> = 3;
 template <>

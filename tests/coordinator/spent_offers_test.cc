@@ -87,7 +87,8 @@ BOOST_AUTO_TEST_CASE(a_report_counts_once_whether_or_not_an_early_decision_waite
   for (const bool is_late : {false, true}) {
     Trio bench;
     const auto report = [&](RoundId round) {
-      const Answer answer{Key("q/x"), AnswerKind::kOffer, Offer{{ContentType::kText, "barn"}}};
+      const Answer answer{Key("q/x"), AnswerKind::kOffer,
+                          Offer{{ContentType::kText, "barn"}, {}, {}}};
       StateResponse response{bench.session("c"), round, AnswerKind::kSame, {answer}};
       response.delta.emplace().digest = answer_hash(answer);
       response.delta->last = true;

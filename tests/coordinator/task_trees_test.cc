@@ -275,9 +275,9 @@ BOOST_FIXTURE_TEST_CASE(an_attempt_writes_until_it_is_lost_or_replaced, TreeBenc
           (bench.work(attempt, key("next"), R"({"title":"t"})").reason == Reason::kStaleToken));
     }
   });
-  const ClaimResult last = start("r");
-  done(last);
-  BOOST_TEST((work(last, "k", "4").changed && !work(lost, "k", "5").changed));
+  const ClaimResult third = start("r");
+  done(third);
+  BOOST_TEST((work(third, "k", "4").changed && !work(lost, "k", "5").changed));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_refused_final_report_ends_its_attempt_and_says_how, TreeBench) {
