@@ -81,7 +81,7 @@ Status commit_plain_undos(ClientExecutor& executor, std::vector<ObjectWrite>& ob
   for (const ObjectWrite& object : objects) {
     const Entry& entry = object.front();
     const auto* put = std::get_if<PutOp>(&entry.op);
-    if (!is_own_key(entry.key.value()) &&
+    if (!is_own_key(entry.key.value()) && !has_layout(entry.key.value()) &&
         (put != nullptr ? put->content < ContentType::kSealed
                         : std::holds_alternative<DeleteOp>(entry.op)))
       plain.push_back(entry);
