@@ -73,7 +73,9 @@ class Tail {
                     coordinator_or_default(config_.coordinator), to_text(told_)));
     if (since) client_.swap(*client);
     client->reset();
-    if (const Status fetched = since ? fetch() : Status(); !fetched)
+    // Once a page has come, follow() outlasts an outage.
+    if (const Status fetched = since ? fetch() : Status();
+        !fetched && !(missed_ && is_temporary(fetched.error().code)))
       return fail(fetched.error(), line_.json);
     return end(follow());
   }
