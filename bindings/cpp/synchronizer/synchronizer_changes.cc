@@ -10,6 +10,7 @@
 #include "client/temporary_failure.h"
 #include "ops/queries/history.h"
 #include "protocol/sessions/actor.h"
+#include "protocol/sessions/bound_cursor.h"
 
 namespace waggle {
 namespace {
@@ -23,8 +24,12 @@ Result<DeltaResult> read_delta(RequestClient& client, const StateVersion& since)
       since.epoch != 0 ? client.parse_cursor(since.text(), /*resumes=*/true) : to_cursor(since);
   if (!from) return std::unexpected(from.error());
   return client.delta(*from, {}, true, kAnswerMillis).transform([&](const auto& delta) {
-    return DeltaResult{since,      to_version(delta.to),    delta.snapshot,
-                       delta.text, to_items(delta.changes), delta.bytes};
+    return DeltaResult{since,
+                       to_version(bind_to_rules(delta.to, client.welcome())),
+                       delta.snapshot,
+                       delta.text,
+                       to_items(delta.changes),
+                       delta.bytes};
   });
 }
 
