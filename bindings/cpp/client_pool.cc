@@ -48,14 +48,15 @@ Result<std::unique_ptr<RequestClient>> ClientPool::take(const std::string& swarm
   return client;
 }
 
-void ClientPool::give_back(const std::string& swarm, std::unique_ptr<RequestClient> client) {
+void ClientPool::give_back(const std::string& swarm, std::unique_ptr<RequestClient> client,
+                           bool reusable) {
   client->write_under({});
   client->stop_when([] { return false; });
   const MutexLock lock(mutex_);
   auto& [idle, known] = swarms_[swarm];
   const Cursor& told = client->known();
   if (told.epoch != known.epoch || told.revision > known.revision) known = told;
-  if (idle.size() < kIdleClientsOfSwarm) idle.push_back(std::move(client));
+  if (reusable && idle.size() < kIdleClientsOfSwarm) idle.push_back(std::move(client));
 }
 
 }  // namespace waggle

@@ -30,7 +30,9 @@ class ClientPool {
     Result<std::unique_ptr<RequestClient>> client = take(swarm);
     if (!client) return std::unexpected(client.error());
     Result<T> result = call(**client);
-    give_back(swarm, *std::move(client));
+    // These can end a client for good, although a new one may be admitted.
+    const Code code = result ? Code::kCommitted : result.error().code;
+    give_back(swarm, *std::move(client), code != Code::kDenied && code != Code::kFenced);
     return result;
   }
   [[nodiscard]] cli::ClientOptions options_for(const std::string& swarm) const;
@@ -43,7 +45,7 @@ class ClientPool {
   };
 
   [[nodiscard]] Result<std::unique_ptr<RequestClient>> take(const std::string& swarm);
-  void give_back(const std::string& swarm, std::unique_ptr<RequestClient> client);
+  void give_back(const std::string& swarm, std::unique_ptr<RequestClient> client, bool reusable);
 
   const cli::ClientOptions options_;
   Mutex mutex_;
