@@ -35,7 +35,10 @@ class StableWriterPort final : public MessagePort {
     SubmitResult reply{original->session, original->epoch, {}};
     for (const MutationResult& run : original->results) expand_run(run, reply.results);
     for (MutationResult& result : reply.results) {
-      if (result.incarnation != writer_.incarnation || result.seq != writer_.seq) continue;
+      // The reply to an earlier, longer batch may go beyond what the client now awaits.
+      if (result.incarnation != writer_.incarnation || result.seq != writer_.seq ||
+          result.seq > last_sent_)
+        continue;
       result.incarnation = clients_own_.incarnation;
       result.seq = clients_own_.seq;
       if (!result.outcome.final()) continue;
@@ -59,13 +62,14 @@ class StableWriterPort final : public MessagePort {
     clients_own_ = {submit.mutations.front().incarnation, submit.mutations.front().seq};
     for (Seq seq = writer_.seq; Mutation& mutation : submit.mutations) {
       mutation.incarnation = writer_.incarnation;
-      mutation.seq = std::exchange(seq, seq.next());
+      last_sent_ = mutation.seq = std::exchange(seq, seq.next());
       if (!mutation.context.own_through.empty()) mutation.context.own_through = earlier;
     }
   }
 
   std::unique_ptr<MessagePort> port_;
   StableWriter& writer_;
+  Seq last_sent_;
   OwnThrough clients_own_;  // the client's number for the write that is `writer_.seq`
 };
 
