@@ -24,6 +24,7 @@ class ClientMemory {
 
     [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
     [[nodiscard]] const ClientMemory& memory() const { return memory_; }
+    [[nodiscard]] bool may_grow() const { return bytes_ < kGuaranteedBytes || !memory_.is_short(); }
     // The unsigned difference wraps around, and so does the sum.
     void set(std::uint64_t bytes) { memory_.used_ += bytes - std::exchange(bytes_, bytes); }
     void add(std::uint64_t bytes) { set(bytes_ + bytes); }

@@ -33,6 +33,8 @@ const POLL_WAIT = "100ms";
 const EMPTY_BATCH = '{"seq":1}';
 const STALL_ROUND_TRIPS = 4; // a stream may be silent for that long while it has events to bring
 const UNCONFIRMED_BYTES_MAX = 2 ** 20;
+// A server that is short of memory pauses reads at twice that.
+const UNCONFIRMED_BYTES_WHILE_WAITING = 2 ** 14;
 
 /** One membership, from joining until it is gone. */
 export interface Session extends Welcome {
@@ -213,6 +215,11 @@ export class Membership {
     return isLate && this.connection.link.timeLeft(SILENT_AFTER) <= 0;
   }
 
+  private get mustConfirm(): boolean {
+    const most = this.lines.hasUnanswered ? UNCONFIRMED_BYTES_WHILE_WAITING : UNCONFIRMED_BYTES_MAX;
+    return this.unconfirmedBytes > most;
+  }
+
   private get patience(): number {
     const ttl = this.latest?.ttl_millis ?? Infinity;
     return Math.min(this.connection.servers.patience, ttl / 4);
@@ -239,7 +246,7 @@ export class Membership {
   private async idle(): Promise<void> {
     const polls = !this.stream!.isOpen;
     if (this.lines.hasUnsent || this.streamBroke || (polls && this.expectsEvents)) return;
-    if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) return;
+    if (this.mustConfirm) return;
     const heartbeat = Math.min(this.latest!.ttl_millis / 4, LONGEST_IDLE);
     const check = this.lines.hasUnanswered || this.expectsEvents ? this.patience : Infinity;
     const sleep = new Scope(this.connection.closed);
@@ -453,7 +460,7 @@ export class Membership {
     this.lines.received = id;
     if (id < this.lastEvent) this.connection.link.noteProgress();
     this.unconfirmedBytes += sizeOf(event);
-    if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) this.wake();
+    if (this.mustConfirm) this.wake();
     if (event.event === "state_request") return this.takeStateRequest(session, event);
     if (event.event !== "reply") {
       this.writes.onEvent(event as AgentEvent);

@@ -60,12 +60,14 @@ Result<std::uint64_t> CallSequence::accept(CallBatch batch) {
                   fmt::format("line {} has not arrived; send it first", accepted_ + 1));
   const std::size_t first = accepted_ + 1 - batch.first_seq;
   for (std::size_t next = first; next < batch.lines.size(); ++next) {
-    // Its client would repeat it after a refusal, behind the writes that follow it.
+    // Its client would repeat it after a refusal, behind the writes that follow it. During a
+    // backlog it passes, because the confirmation that ends the backlog is behind it.
     if (is_stored_write(batch.lines[next])) {
-      MemberCall& call = std::get<CallBatch::Call>(batch.lines[next]).call;
-      call.has_room = agent_.has_room();
-      if (!call.has_room && next == first) return std::unexpected(ClientMemory::refusal());
-      if (!call.has_room) break;
+      if (!agent_.has_room_for_stored_write() && !is_backlogged()) {
+        if (next == first) return std::unexpected(ClientMemory::refusal());
+        break;
+      }
+      std::get<CallBatch::Call>(batch.lines[next]).call.is_stored = true;
     }
     std::visit([this](auto& line) { this->run(++accepted_, std::move(line)); }, batch.lines[next]);
   }

@@ -22,7 +22,7 @@ struct MemberCall {
   // A CallSequence keeps its grant. A repeat would lose its place, so it waits for a connection
   // until it is abandoned.
   bool numbered = false;
-  bool has_room = false;  // MemberAgent::has_room() has been checked
+  bool is_stored = false;  // a write from a client's storage, for which room has been checked
 };
 
 // What a client adds to the outcome of a write, and an agent does not.

@@ -15,6 +15,10 @@ constexpr std::size_t kReadBytesKept = 256 << 10;
 constexpr Millis kReadEventKeptFor{3'600'000};
 constexpr std::size_t kEventPageBytes = 64 << 10;
 
+std::size_t backlog_bytes(const ClientMemory& memory) {
+  return memory.is_short() ? ClientMemory::kGuaranteedBytes : kBacklogBytes;
+}
+
 std::size_t logged_bytes(const EventLog::Entry& entry) {
   return sizeof entry + entry.data.size();
 }
@@ -70,15 +74,13 @@ void EventLog::confirm(std::uint64_t id) {
 
 // The newest event stays, whatever its size.
 void EventLog::trim(Instant now) {
-  const bool is_exhausted = charge_.memory().is_exhausted();
-  const std::size_t unread_max = is_exhausted ? ClientMemory::kGuaranteedBytes : kUnreadBytesMax;
   const std::size_t read_max =
       charge_.memory().is_short() ? ClientMemory::kGuaranteedBytes : kReadBytesKept;
   while (entries_.size() > 1) {
     const Entry& oldest = entries_.front();
     const bool unread = oldest.id > last_read_;
     if (unread
-            ? unread_bytes_ <= unread_max
+            ? unread_bytes_ <= kUnreadBytesMax
             : charge_.bytes() - unread_bytes_ <= read_max && now - oldest.at <= kReadEventKeptFor)
       break;
     charge_.remove(logged_bytes(oldest));
@@ -95,7 +97,7 @@ std::uint64_t EventLog::last_id() const {
 
 bool EventLog::is_backlogged() const {
   const MutexLock lock(mutex_);
-  return unread_bytes_ > kBacklogBytes;
+  return unread_bytes_ > backlog_bytes(charge_.memory());
 }
 
 std::uint64_t EventLog::begin_reading() {
@@ -110,7 +112,7 @@ bool EventLog::is_reader(std::uint64_t reader) const {
 
 std::vector<EventLog::Entry> EventLog::read_after(std::uint64_t id, const CopyStamp& current) {
   MutexLock lock(mutex_);
-  const bool was_backlogged = unread_bytes_ > kBacklogBytes;
+  const bool was_backlogged = unread_bytes_ > ClientMemory::kGuaranteedBytes;  // perhaps
   auto next = entries_.end();
   while (next != entries_.begin() && std::prev(next)->id > id) --next;
   std::vector<Entry> page;
@@ -138,7 +140,7 @@ std::vector<EventLog::Entry> EventLog::read_after(std::uint64_t id, const CopySt
   for (auto entry = next; entry != entries_.begin() && std::prev(entry)->id > last_read_; --entry)
     unread_bytes_ -= logged_bytes(*std::prev(entry));
   last_read_ = std::max(last_read_, id);
-  const bool drained = was_backlogged && unread_bytes_ <= kBacklogBytes;
+  const bool drained = was_backlogged && unread_bytes_ <= backlog_bytes(charge_.memory());
   if (page.empty()) trim(monotonic_now());
   lock.unlock();
   if (drained) on_drained_();

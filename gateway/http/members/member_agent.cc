@@ -62,7 +62,8 @@ MemberAgent::MemberAgent(const Member& member, Millis timeout, Hooks hooks)
       timeout_(timeout),
       hooks_(std::move(hooks)),
       proposals_(agent_),
-      open_calls_(member.memory()) {}
+      stored_writes_(member.memory()),
+      other_calls_(member.memory()) {}
 
 Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
                                                        const ClientOptions& client,
@@ -98,7 +99,7 @@ void MemberAgent::call(CallId id, MemberCall call, ReplyHandler on_reply) {
     return on_reply(
         failure_reply({Code::kOverloaded, "too many calls of this member are open; retry later"}));
   }
-  if (!call.urgent && !call.has_room && !has_room()) {
+  if (!call.urgent && !call.is_stored && !other_calls_.may_grow()) {
     calls_->note_dropped(request);
     return on_reply(failure_reply(ClientMemory::refusal()));
   }
@@ -108,8 +109,9 @@ void MemberAgent::call(CallId id, MemberCall call, ReplyHandler on_reply) {
   if (request && request->operation->subscribes)
     proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
   const std::uint64_t bytes = request ? kCallCopies * json_bytes(request->arguments.json()) : 0;
-  open_calls_.add(bytes);
-  const std::shared_ptr<void> counted(nullptr, [this, bytes](void*) { open_calls_.remove(bytes); });
+  ClientMemory::Charge& charge = call.is_stored ? stored_writes_ : other_calls_;
+  charge.add(bytes);
+  const std::shared_ptr<void> counted(nullptr, [&charge, bytes](void*) { charge.remove(bytes); });
   auto on_result = [this, id, numbered = call.numbered, lookup = std::move(call.lookup),
                     report = std::move(on_reply)](const Reply& reply) {
     open_.erase(id);

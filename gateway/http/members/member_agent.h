@@ -60,10 +60,7 @@ class MemberAgent {
   // Leaves the swarm, and gives every open call its result.
   void close(Parting parting);
 
-  // False if a further call would be refused for lack of memory.
-  [[nodiscard]] bool has_room() const {
-    return open_calls_.bytes() < ClientMemory::kGuaranteedBytes || !open_calls_.memory().is_short();
-  }
+  [[nodiscard]] bool has_room_for_stored_write() const { return stored_writes_.may_grow(); }
   [[nodiscard]] bool holds_task();
   [[nodiscard]] Cursor cursor();
   // True if a state request among the events up to this id is still open.
@@ -101,7 +98,8 @@ class MemberAgent {
   const Millis timeout_;
   const Hooks hooks_;
   ProposalNotices proposals_;
-  ClientMemory::Charge open_calls_;
+  ClientMemory::Charge stored_writes_;
+  ClientMemory::Charge other_calls_;
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;
   std::map<CallId, CallQueue::CallId> open_;
