@@ -30,9 +30,8 @@ class ClientPool {
     Result<std::unique_ptr<RequestClient>> client = take(swarm);
     if (!client) return std::unexpected(client.error());
     Result<T> result = call(**client);
-    // These can end a client for good, although a new one may be admitted.
-    const Code code = result ? Code::kCommitted : result.error().code;
-    give_back(swarm, *std::move(client), code != Code::kDenied && code != Code::kFenced);
+    // A denial can end a client for good, although a new one may be admitted.
+    give_back(swarm, *std::move(client), result || result.error().code != Code::kDenied);
     return result;
   }
   [[nodiscard]] cli::ClientOptions options_for(const std::string& swarm) const;

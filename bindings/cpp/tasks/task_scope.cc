@@ -6,13 +6,14 @@
 #include "bindings/cpp/agent/swarm_agent_parts.h"
 
 namespace waggle {
-namespace {
 
 struct OpenScope {
   std::string swarm;
   TaskAttempt attempt;  // none: the scope lifts the fence for all swarms
   const OpenScope* outer;
 };
+
+namespace {
 
 // A plain pointer, because an agent may still write while the thread's objects are destroyed.
 thread_local const OpenScope* innermost_scope = nullptr;
