@@ -92,7 +92,7 @@ class ListingTest(Case):
             self.assertEqual(["a" in tags, "x" in tags], [True, False])
             read = self.json("state", "get", kind, "--element", "c", "--element", "x")
             self.assertEqual(read["value"], ["c"])
-            self.assertEqual(sorted(tags), ["a", "b", "c"])
+            self.assertEqual(sorted(tags.value()), ["a", "b", "c"])
         self.assertNotIn("a", self.ada.shared_set("absent"))
 
     def test_the_command_refuses_what_has_no_meaning(self):

@@ -187,7 +187,7 @@ class Claims(program.Case):
         self.assertEqual((refused["code"], refused["reason"]), ("denied", "claimed"))
         bee.send({"op": "put", "key": "plan/x", "value": 2, "id": "bee"})
         self.assertTrue(bee.wait_for("settled", id="bee")["ok"])
-        ada.wait_for("change", key="plan/x")  # or the next put would be concurrent with that one
+        ada.wait_for_key("plan/x")  # or the next put would be concurrent with that one
         ada.send({"op": "put", "key": "plan/x", "value": 3, "token": claimed["token"], "id": "t"})
         self.assertTrue(ada.wait_for("settled", id="t")["ok"])
         ada.send({"op": "claim", "pattern": "plan/y", "wait": "1m", "id": 2})

@@ -10,7 +10,7 @@ from http_case import HttpCase, next_event
 class CatchUp(HttpCase):
     def setUp(self):
         super().setUp()
-        self.serve_http("--memory")
+        self.serve_http()
 
     def load(self, prefix, count):
         dice = random.Random(1)
@@ -22,7 +22,7 @@ class CatchUp(HttpCase):
         return self.call("/v1/changes?since=0&prefix=none")["to"]
 
     def counter(self, name):
-        return self.json("status")["counters"].get(name, 0)
+        return self.json("status")["counters"][name]
 
     def test_every_reader_gets_the_same_changes(self):
         self.load("old", 10)
@@ -39,9 +39,10 @@ class CatchUp(HttpCase):
         tail = self.out("tail", "--from", since, "--count", 3_002)
         *lines, end = map(json.loads, tail.splitlines())
         stream = self.stream(f"?since={since}")
+        events = {one["key"]: one for one in (next_event(stream) for _ in lines)}
         for change, line in zip(delta["changes"], lines, strict=True):
             self.assertLessEqual(change.items(), line.items())
-            self.assertLessEqual(change.items(), next_event(stream).items())
+            self.assertLessEqual(change.items(), events[change["key"]].items())
         self.assertEqual(end["cursor"], delta["to"])
         self.assertEqual(self.json("delta", "--since", delta["to"])["changes"], [])
 
@@ -58,16 +59,16 @@ class CatchUp(HttpCase):
         since = self.cursor()
         self.out("state", "rm", "--prefix", "k/")
         self.load("more", 400)
-        before = self.counter("submits")
+        before = self.counter("transport_frames_in")
         self.out("revert", "--by", "~client", "--since", since.partition("@")[2])
-        self.assertLess(self.counter("submits") - before, 40)
+        self.assertLess(self.counter("transport_frames_in") - before, 40)
         self.assertEqual(sorted(self.out("state", "ls", "--keys-only").split()),
                          sorted(f"k/{n}" for n in range(400)))
 
     def test_a_repeated_bulk_cancel_gets_its_first_answer(self):
         for n in range(30):
             self.call("/v1/task_add", {"title": "job", "task_id": f"t{n}"})
-        first, again = (self.call("/v1/task_cancel", {"all": True}, {"Idempotency-Key": "once"})
+        first, again = (self.call("/v1/task_cancel_all", {"of": "t*"}, {"Idempotency-Key": "k"})
                         for _ in range(2))
         self.assertEqual(first, again)
         self.assertEqual(len(self.call("/v1/task_list?stage=cancelled")["tasks"]), 30)
