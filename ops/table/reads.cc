@@ -103,26 +103,23 @@ Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
   Json::Array records;
   Cursor at;  // of the first page, so that its delta includes what was written between the pages
   bool more = false;
+  Key last;
   Observed& observed = executor.observed();
   const auto add_page = [&](const QueryResult& page) {
     if (!at.epoch) at = page.at;
-    if (request.take_records) {
-      const auto count = std::min<std::uint64_t>(left, page.changes.size());
-      left -= count;
-      return request.take_records({page.changes.data(), count}) && left > 0;
+    const std::span changes(page.changes.data(), std::min<std::size_t>(left, page.changes.size()));
+    left -= changes.size();
+    more = changes.size() < page.changes.size();
+    if (!changes.empty()) last = changes.back().key;
+    if (!keys_only && !request.agent.empty()) {
+      if (!observed.listing) observed.listing = {scan, {}, at};
+      if (more) observed.listing->last = last;
+      for (const Change& change : changes) observed.add_read(change, page.at);
     }
-    if (!observed.listing && !keys_only) observed.listing = {scan, {}, at};
-    for (const Change& change : page.changes) {
-      more = left == 0;
-      if (more) {
-        if (!keys_only) observed.listing->last = Key(Arguments(records.back()).text("key"));
-        return false;
-      }
+    if (request.take_records) return request.take_records(changes) && !more;
+    for (const Change& change : changes)
       records.push_back(keys_only ? key_json(change.key) : record_json(change));
-      if (!keys_only) observed.add_read(change, page.at);
-      --left;
-    }
-    return true;
+    return !more;
   };
   // One key beyond the limit shows whether there are more.
   const auto page_size = static_cast<std::uint32_t>(left < UINT32_MAX ? left + 1 : 0);

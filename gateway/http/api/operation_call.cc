@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "gateway/http/api/listed_records.h"
 #include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
-#include "ops/json/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/rounds/round_time.h"
@@ -80,16 +80,9 @@ Response run_request(const Caller& caller, const Request& request, StableWriter*
 Response call_operation(const Caller& caller, const Operation& operation, Json arguments) {
   Result<Request> request = make_request(operation, std::move(arguments));
   if (!request) return error_response(request.error());
-  std::string items;
-  if (operation.paging == Paging::kChanges)
-    request->take_records = [&items](std::span<const Change> changes) {
-      append_changes(items, changes);
-      return true;
-    };
+  const ListedRecords records(*request);
   Response response = run_request(caller, *request);
-  // The reply ends with its list of changes, which is empty.
-  if (response.status == 200 && !items.empty())
-    response.body.insert(response.body.rfind(']'), items);
+  records.complete(response);
   return response;
 }
 

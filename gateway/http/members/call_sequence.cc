@@ -92,9 +92,10 @@ void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
   line.call.request->from_handler = agent_.awaits_answer(std::max(confirmed_, asked_));
   const auto& command = line.call.request->command;
   const bool lists_records = command && holds_alternative<ReadCommand>(*command);
-  agent_.call(
-      sequenced_call_id(seq), std::move(line.call),
-      std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject), lists_records));
+  const ListedRecords records(*line.call.request);
+  agent_.call(sequenced_call_id(seq), std::move(line.call),
+              std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject),
+                              lists_records, records));
 }
 
 void CallSequence::run(std::uint64_t seq, StateAnswer answer) {
@@ -135,13 +136,15 @@ void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Asked asked) {
 }
 
 void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, bool lists_records,
-                             const Reply& answer) {
+                             const ListedRecords& records, const Reply& answer) {
   Unconfirmed kept{.seq = seq, .grant = MemberAgent::grant_in(answer.body)};
   if (answer.observed) kept.reads = received_reads(*answer.observed, shown_whole);
   const Reply shown = member_reply(answer, subject);
   kept.may_hold_value = may_hold_value(shown.body);
   const bool is_resumable = answer.observed && member_.options().resumes.first;
-  reply(reply_response(shown), std::move(kept),
+  Response response = reply_response(shown);
+  records.complete(response);
+  reply(response, std::move(kept),
         is_resumable ? seen_json(*answer.observed, lists_records) : Json::Array());
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 
+#include "gateway/http/api/listed_records.h"
 #include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/member.h"
 #include "gateway/http/transport/message.h"
@@ -50,7 +51,7 @@ class CallSequence {
   void run(std::uint64_t seq, CallBatch::Abandon abandon);
   void run(std::uint64_t seq, CallBatch::Asked asked);
   void on_result(std::uint64_t seq, const WriteSubject& subject, bool lists_records,
-                 const Reply& answer);
+                 const ListedRecords& records, const Reply& answer);
   void reply(const Response& response, Unconfirmed kept, Json::Array seen = {});
   std::uint64_t keep(const char* name, std::string event, Unconfirmed kept);
   void renew_grants_in_transit();

@@ -1,0 +1,34 @@
+#include "gateway/http/api/listed_records.h"
+
+#include <span>
+#include <utility>
+
+#include "ops/json/record_json.h"
+
+namespace waggle::gateway::http {
+
+ListedRecords::ListedRecords(Request& request) {
+  const Paging paging = request.operation->paging;
+  if (paging != Paging::kChanges && paging != Paging::kKeys) return;
+  items_ = std::make_shared<std::string>();
+  request.take_records = [paging, keys_only = request.arguments.flag("keys_only"),
+                          items = items_](std::span<const Change> changes) {
+    if (paging == Paging::kChanges) {
+      append_changes(*items, changes);
+      return true;
+    }
+    for (const Change& change : changes) {
+      if (!items->empty()) *items += ',';
+      *items += (keys_only ? key_json(change.key) : record_json(change)).dump();
+    }
+    return true;
+  };
+}
+
+void ListedRecords::complete(Response& response) const {
+  if (response.status != 200 || !items_ || items_->empty()) return;
+  // No other list follows that one.
+  response.body.insert(response.body.rfind(']'), std::exchange(*items_, {}));
+}
+
+}  // namespace waggle::gateway::http
