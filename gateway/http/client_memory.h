@@ -40,6 +40,7 @@ class ClientMemory {
 
   explicit ClientMemory(std::uint64_t limit) : limit_(limit) {}
 
+  [[nodiscard]] std::uint64_t limit() const { return limit_; }
   [[nodiscard]] std::uint64_t used() const { return used_; }
   [[nodiscard]] bool is_short() const { return used_ > limit_ - limit_ / 4; }
   [[nodiscard]] bool is_exhausted() const { return used_ > limit_; }

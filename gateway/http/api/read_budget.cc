@@ -53,6 +53,10 @@ bool ReadBudget::is_short() const {
   return bytes_in_use / kFullSizeReads > bytes_per_read || memory.is_short();
 }
 
+bool ReadBudget::take_favourite() {
+  return memory.used() <= memory.limit() + bytes_in_use && !has_favourite.exchange(true);
+}
+
 BudgetedPort::~BudgetedPort() {
   set_charge(0);
   if (is_favourite_) budget_.has_favourite = false;
@@ -67,7 +71,7 @@ bool BudgetedPort::reserve() {
   const Instant deadline = monotonic_now() + kRoomWait;
   for (std::uint64_t backoff = 8; budget_.is_short();
        backoff = std::min<std::uint64_t>(2 * backoff, 256)) {
-    is_favourite_ = !budget_.has_favourite.exchange(true);
+    is_favourite_ = budget_.take_favourite();
     if (is_favourite_) break;
     if (monotonic_now() >= deadline) return false;
     pause_for(std::chrono::milliseconds(1 + random_seed() % backoff));
@@ -91,12 +95,13 @@ Result<MessagePtr> BudgetedPort::receive(std::chrono::milliseconds timeout) {
   if (record_bytes_ + document_bytes_ <= charge_.bytes()) return message;
   set_charge(record_bytes_ + document_bytes_);
   if (!is_favourite_ && charge_.bytes() > ClientMemory::kGuaranteedBytes && budget_.is_short()) {
-    is_favourite_ = !budget_.has_favourite.exchange(true);
+    is_favourite_ = budget_.take_favourite();
     if (!is_favourite_) refusal_ = too_many_reads();
   }
-  if (record_bytes_ > budget_.bytes_per_read)
+  if (record_bytes_ > budget_.read_limit())
     refusal_ = Error{Code::kRejected,
-                     "the result exceeds http.result_bytes; narrow or page the request, or stream "
+                     "the result exceeds http.result_bytes or a quarter of "
+                     "coordinator.memory_budget; narrow or page the request, or stream "
                      "the keys from /v1/events"};
   return message;
 }

@@ -4,6 +4,7 @@
 // exhaust its memory. This bounds what one read, and all reads together, may fetch. When they
 // are too many, one goes on, those that have begun are refused, and new ones wait a moment.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -23,6 +24,12 @@ struct ReadBudget {
   std::atomic<bool> has_favourite = false;  // a read goes on despite a shortage
 
   [[nodiscard]] bool is_short() const;
+  // Fails if there is one, or if the memory is exhausted even without the reads in progress.
+  [[nodiscard]] bool take_favourite();
+  // A read that is alone must fit in the clients' memory.
+  [[nodiscard]] std::uint64_t read_limit() const {
+    return std::min(bytes_per_read, memory.limit());
+  }
 };
 
 // Charges the records that it receives to the budget, and closes when that is exceeded.
@@ -37,6 +44,7 @@ class BudgetedPort final : public MessagePort {
   Result<MessagePtr> receive(std::chrono::milliseconds timeout) override;
   [[nodiscard]] bool closed() const override { return refusal_ || port_->closed(); }
   [[nodiscard]] std::string name() const override { return port_->name(); }
+  [[nodiscard]] std::uint64_t charged() const { return charge_.bytes(); }
 
  private:
   void set_charge(std::uint64_t bytes);

@@ -18,6 +18,14 @@ constexpr int kWaitingReadsMax = 8;
 // A member with many slow or rate-limited calls must leave threads for the others.
 constexpr std::size_t kThreadsPerMember = 8;
 
+// A reply waits for the member's loop, which carries `observed` along until it has the text.
+void keep_counting(Reply& reply, ClientMemory& memory, std::uint64_t bytes) {
+  using Counted = std::pair<cli::ObservedPtr, ClientMemory::Charge>;
+  const auto counted = std::make_shared<Counted>(reply.observed, memory);
+  counted->second.set(bytes);
+  reply.observed = cli::ObservedPtr(counted, counted->first.get());
+}
+
 }  // namespace
 
 // Each call is a new client, like a request without a membership.
@@ -101,8 +109,13 @@ class MemberServices::PooledCalls final : public CallRunner {
     if (!local) return std::unexpected(local.error());
     std::optional<Error> over_budget;
     std::unique_ptr<MessagePort> port = *std::move(local);
-    if (request.operation->effect == Effect::kRead)
-      port = std::make_unique<BudgetedPort>(std::move(port), services.read_budget_, over_budget);
+    const BudgetedPort* budgeted = nullptr;
+    if (request.operation->effect == Effect::kRead) {
+      auto read =
+          std::make_unique<BudgetedPort>(std::move(port), services.read_budget_, over_budget);
+      budgeted = read.get();
+      port = std::move(read);
+    }
     const auto client = RequestClient::over(std::move(port), swarm, shared.options.timeout_millis,
                                             shared.options.acts_for);
     if (!client) return std::unexpected(client.error());
@@ -110,6 +123,8 @@ class MemberServices::PooledCalls final : public CallRunner {
     if (request.is_cancelled()) return failed(Code::kUnavailable, "interrupted");
     Result<Reply> reply = ClientExecutor(**client, shared.options).execute(request, fences);
     if (!reply && over_budget) return std::unexpected(*over_budget);
+    if (reply && budgeted != nullptr)
+      keep_counting(*reply, services.read_budget_.memory, budgeted->charged());
     return reply;
   }
 
