@@ -11,6 +11,7 @@
 #include <iostream>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -26,12 +27,12 @@ using Words = std::vector<std::string>;
 template <typename T>
 T value_of(waggle::Expected<T> result) {
   if (!result) throw std::runtime_error(result.error().text);
-  return *std::move(result);
+  if constexpr (!std::is_void_v<T>) return *std::move(result);
 }
 
-void report(std::uint64_t changes, Clock::time_point start, Clock::time_point connecting) {
+void report(std::uint64_t changes, Clock::time_point start, Clock::time_point connecting,
+            Clock::time_point end = Clock::now()) {
   using Millis = std::chrono::duration<double, std::milli>;
-  const Clock::time_point end = Clock::now();
   std::ifstream status("/proc/self/status");
   std::string peak;
   while (status >> peak && peak != "VmHWM:") {
@@ -74,7 +75,12 @@ void return_as_agent(const Words& words) {
       {.coordinator = words.at(2), .swarm = "default", .agent = "reader", .data = words.at(3)},
       events));
   const Clock::time_point loaded = Clock::now();
-  report(changes.get_future().get(), start, loaded);
+  value_of(agent->wait_attached(std::chrono::minutes(1)));
+  const Clock::time_point end = Clock::now();
+  auto first = changes.get_future();
+  const bool has_missed =
+      first.wait_for(std::chrono::milliseconds(200)) == std::future_status::ready;
+  report(has_missed ? first.get() : 0, start, loaded, end);
 }
 
 }  // namespace

@@ -1,13 +1,14 @@
 """One reader of run.py. It takes the arguments of reader.cc, and prints the same."""
 
 import asyncio
+import contextlib
 import json
 import pathlib
 import sys
 import time
 
 import redis
-from waggle import AsyncAgent, StateSynchronizer
+from waggle import AsyncAgent, StateSynchronizer, Timeout
 
 
 def report(changes: int, start: float, connecting: float, end: float) -> None:
@@ -34,10 +35,13 @@ async def return_as_agent(address: str, directory: str) -> None:
     start = time.perf_counter()
     agent = AsyncAgent("reader", address, data=directory, timeout=60)
     loaded = time.perf_counter()
-    caught_up = agent.events("caught_up")
+    caught_up = agent.events("caught_up", timeout=0.2)
     async with agent:
         end = time.perf_counter()
-        report((await anext(caught_up))["changes"], start, loaded, end)
+        changes = 0
+        with contextlib.suppress(Timeout):  # there is no event if nothing was missed
+            changes = (await anext(caught_up))["changes"]
+        report(changes, start, loaded, end)
 
 
 if sys.argv[1] == "agent":

@@ -61,7 +61,7 @@ def library(changes: int, *words: object, saved: pathlib.Path | None = None
             if saved:
                 arguments.append(shutil.copytree(saved, f"{scratch}/data"))
                 os.sync()
-            figures: Figures = json.loads(subprocess.check_output(arguments))
+            figures: Figures = json.loads(subprocess.check_output(arguments, timeout=120))
         if figures["changes"] != changes:
             raise SystemExit(f"{words[:3]} got {figures['changes']} changes instead of {changes}")
         return figures
