@@ -360,6 +360,17 @@ RocksdbDatabase::RocksdbDatabase(std::string path, const DatabaseKind& kind, con
 
 RocksdbDatabase::~RocksdbDatabase() {
   if (!db_) return;
+  // Only a later write flushes the snapshot that an agent has stored as one batch. Replaying it
+  // would double the memory of the next start. If this fails, the log still has it.
+  constexpr std::uint64_t kLargeLogBytes = 8 << 20;
+  std::uint64_t unflushed = 0;
+  db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
+  if (unflushed > kLargeLogBytes && kind_.name == agent_database().name && !read_only_ &&
+      !background_->has_stopped()) {
+    rocksdb::FlushOptions at_once;
+    at_once.allow_write_stall = true;
+    (void)db_->Flush(at_once, handles_);
+  }
   for (rocksdb::ColumnFamilyHandle* handle : handles_) db_->DestroyColumnFamilyHandle(handle);
   // RocksDB tells nobody of a flush that ends while it closes.
   if (db_->Close().ok() && !read_only_) (void)manifest_.note();
