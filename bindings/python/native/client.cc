@@ -5,8 +5,10 @@
 
 #include "bindings/python/native/support.h"
 #include "bindings/python/native/transfers.h"
+#include "ops/executor/agent_events.h"
 #include "ops/executor/call_queue.h"
 #include "ops/executor/client_executor.h"
+#include "ops/executor/listed_records.h"
 
 namespace waggle::python {
 namespace {
@@ -22,8 +24,12 @@ class NativeClient : public ProcessBound {
 
   std::string run(const std::string& call) {
     return transferred(interruptible([&](WithoutGil&) -> Result<std::string> {
+      Json parsed = value_or_throw(parse_json(call));
+      if (Result<cli::Request> request = cli::make_request(parsed);
+          request && request->operation->paging != cli::Paging::kNone)
+        return list(*request);
       std::string result;
-      executor_->run(value_or_throw(parse_json(call)),
+      executor_->run(std::move(parsed),
                      [&](const cli::Reply& reply) { result = cli::result_json(reply).dump(); });
       return result;
     }));
@@ -47,6 +53,14 @@ class NativeClient : public ProcessBound {
   void stop() { stopped_ = true; }
 
  private:
+  std::string list(cli::Request& request) {
+    const cli::ListedRecords records(request);
+    const Result<cli::Reply> reply = executor_->execute(request);
+    std::string text = cli::result_json(reply ? *reply : cli::error_reply(reply.error())).dump();
+    if (reply && reply->ok()) records.complete(text);
+    return text;
+  }
+
   template <typename Call>
   std::invoke_result_t<Call, WithoutGil&> interruptible(const Call& call) {
     check_process();

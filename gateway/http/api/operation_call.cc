@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "gateway/http/api/listed_records.h"
 #include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
+#include "ops/executor/listed_records.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/rounds/round_time.h"
@@ -82,7 +82,7 @@ Response call_operation(const Caller& caller, const Operation& operation, Json a
   if (!request) return error_response(request.error());
   const ListedRecords records(*request);
   Response response = run_request(caller, *request);
-  records.complete(response);
+  if (response.status == 200) records.complete(response.body);
   return response;
 }
 

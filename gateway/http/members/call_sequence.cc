@@ -143,7 +143,7 @@ void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, boo
   kept.may_hold_value = may_hold_value(shown.body);
   const bool is_resumable = answer.observed && member_.options().resumes.first;
   Response response = reply_response(shown);
-  records.complete(response);
+  if (response.status == 200) records.complete(response.body);
   reply(response, std::move(kept),
         is_resumable ? seen_json(*answer.observed, lists_records) : Json::Array());
 }

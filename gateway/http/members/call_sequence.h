@@ -7,10 +7,10 @@
 #include <cstdint>
 #include <map>
 
-#include "gateway/http/api/listed_records.h"
 #include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/member.h"
 #include "gateway/http/transport/message.h"
+#include "ops/executor/listed_records.h"
 #include "protocol/calls/resume.h"
 
 namespace waggle::gateway::http {

@@ -6,21 +6,20 @@
 #include <memory>
 #include <string>
 
-#include "gateway/http/transport/message.h"
 #include "ops/operation.h"
 
-namespace waggle::gateway::http {
+namespace waggle::cli {
 
 class ListedRecords {
  public:
   // Does nothing for another operation.
   explicit ListedRecords(Request& request);
 
-  // Moves them into the response, whose list is empty.
-  void complete(Response& response) const;
+  // Moves them into the JSON text of a successful reply, whose list is empty.
+  void complete(std::string& reply) const;
 
  private:
   std::shared_ptr<std::string> items_;  // the request may run on another thread
 };
 
-}  // namespace waggle::gateway::http
+}  // namespace waggle::cli

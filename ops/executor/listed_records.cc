@@ -1,11 +1,11 @@
-#include "gateway/http/api/listed_records.h"
+#include "ops/executor/listed_records.h"
 
 #include <span>
 #include <utility>
 
 #include "ops/json/record_json.h"
 
-namespace waggle::gateway::http {
+namespace waggle::cli {
 
 ListedRecords::ListedRecords(Request& request) {
   const Paging paging = request.operation->paging;
@@ -25,10 +25,10 @@ ListedRecords::ListedRecords(Request& request) {
   };
 }
 
-void ListedRecords::complete(Response& response) const {
-  if (response.status != 200 || !items_ || items_->empty()) return;
+void ListedRecords::complete(std::string& reply) const {
+  if (!items_ || items_->empty()) return;
   // No other list follows that one.
-  response.body.insert(response.body.rfind(']'), std::exchange(*items_, {}));
+  reply.insert(reply.rfind(']'), std::exchange(*items_, {}));
 }
 
-}  // namespace waggle::gateway::http
+}  // namespace waggle::cli
