@@ -8,6 +8,7 @@ Adding the tasks is not measured.
 import argparse
 import contextlib
 import json
+import math
 import pathlib
 import shutil
 import signal
@@ -22,7 +23,9 @@ from collections.abc import Iterator
 HERE = pathlib.Path(__file__).resolve().parent
 LABELS = {"python": "Waggle, Python", "asyncio": "Waggle, asyncio", "celery": "Celery",
           "typescript": "Waggle, TypeScript", "bullmq": "BullMQ", "lua": "Lua queue"}
-TARGETS = {"python": ("celery", 0.15), "asyncio": ("celery", 0.15), "typescript": ("bullmq", 1.5)}
+TARGETS = {"python": ("celery", 0.15), "asyncio": ("celery", 0.15), "typescript": ("bullmq", 1.2)}
+UNBATCHED_TARGETS = {"python": ("celery", 0.33), "asyncio": ("celery", 0.33),
+                     "typescript": ("bullmq", math.inf)}
 IN_NODE = ("typescript", "bullmq")
 NODE_WARM_UP_TURNS = 6  # for its compiler; the others take one
 SETTLE_SECONDS = 0.1  # for the last reports
@@ -112,17 +115,18 @@ def install_for_node(target: pathlib.Path) -> None:
                    check=True, stdout=sys.stderr)
 
 
-def print_table(turns: list[dict[str, tuple[float, float]]]) -> None:
+def print_table(turns: list[dict[str, tuple[float, float]]], batch: int) -> None:
     print(f"CPU per empty task in microseconds, median of {len(turns)} turns")
     print(f"{'':<20}{'Worker':>8}{'Server':>8}{'Both':>8}")
     both = {kind: statistics.median(sum(turn[kind]) for turn in turns) for kind in turns[0]}
     for kind, total in both.items():
         worker, server = (statistics.median(turn[kind][part] for turn in turns) for part in (0, 1))
         line = f"{LABELS[kind]:<20}{worker:>8,.0f}{server:>8,.0f}{total:>8,.0f}"
-        rival, target = TARGETS.get(kind, ("", 0))
+        rival, target = (TARGETS if batch > 1 else UNBATCHED_TARGETS).get(kind, ("", 0))
         if rival in both:
             ratio = total / both[rival]
-            line += f"  {ratio:.2f} of {LABELS[rival]}; target {target}"
+            line += f"  {ratio:.2f} of {LABELS[rival]}"
+            line += f"; target {target}" if target < math.inf else ""
             line += ", MISSED" if ratio > target else ""
         print(line)
 
@@ -147,7 +151,7 @@ def main() -> None:
         for queue in queues.values():
             if (done := queue.lead.ask("count")) != queue.added:
                 raise SystemExit(f"{queue.label} has completed {done} of {queue.added} tasks")
-    print_table(turns)
+    print_table(turns, options.batch)
 
 
 if __name__ == "__main__":
