@@ -100,8 +100,8 @@ def prepare(stack: contextlib.ExitStack, options: argparse.Namespace, keys: int)
                peers),
         Reader("waggle tail", command(changed, program, "tail", "--from", cursor, "--count",
                                       changed, *at), peers),
-        Reader("curl", command(changed, "curl", "-sS", "--noproxy", "*",
-                               f"{ours.url}/v1/changes?since={cursor}"), peers)]
+        Reader("curl", command(changed, "curl", "-sSN", "--noproxy", "*",
+                               f"{ours.url}/v1/events?since={cursor}", ends=False), peers)]
     for language, peer, words in (("C++", "hiredis", [options.build / "bench/waggle_catch_up"]),
                                   ("Python", "redis-py", [sys.executable, HERE / "reader.py"])):
         agent = (*words, "agent", ours.address)

@@ -60,7 +60,7 @@ class Celery:
     def __init__(self) -> None:
         self.app = celery.Celery("queues", broker=ADDRESS, backend=ADDRESS)
         self.app.conf.update(task_acks_late=True, task_reject_on_worker_lost=True,
-                             worker_prefetch_multiplier=BATCH)
+                             worker_prefetch_multiplier=max(BATCH, 10))  # with 1, it stalls
         self.task = self.app.task(name="job")(job)
 
     def add(self) -> None:
