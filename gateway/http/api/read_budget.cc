@@ -20,10 +20,6 @@ constexpr std::uint64_t kPageCost = 1 << 20;
 constexpr std::uint32_t kSmallPageKeys = 64;
 constexpr Millis kRoomWait{1'000};
 
-Error too_many_reads() {
-  return {Code::kOverloaded, "too many large reads in progress; retry later"};
-}
-
 bool asks_for_page(const Message& message) {
   const auto* query = get_if<Query>(&message);
   if (query == nullptr) return holds_alternative<DeltaRequest>(message);
@@ -80,10 +76,14 @@ bool BudgetedPort::reserve() {
   return true;
 }
 
+std::unexpected<Error> BudgetedPort::refuse() {
+  refusal_ = Error{Code::kOverloaded, "too many large reads in progress; retry later"};
+  return failed(Code::kUnavailable, refusal_->text);
+}
+
 Status BudgetedPort::send(const Message& message) {
   if (charge_.bytes() > 0 || !asks_for_page(message) || reserve()) return port_->send(message);
-  refusal_ = too_many_reads();
-  return failed(Code::kUnavailable, refusal_->text);
+  return refuse();
 }
 
 Result<MessagePtr> BudgetedPort::receive(std::chrono::milliseconds timeout) {
@@ -96,7 +96,7 @@ Result<MessagePtr> BudgetedPort::receive(std::chrono::milliseconds timeout) {
   set_charge(record_bytes_ + document_bytes_);
   if (!is_favourite_ && charge_.bytes() > ClientMemory::kGuaranteedBytes && budget_.is_short()) {
     is_favourite_ = budget_.take_favourite();
-    if (!is_favourite_) refusal_ = too_many_reads();
+    if (!is_favourite_) return refuse();
   }
   if (record_bytes_ > budget_.read_limit())
     refusal_ = Error{Code::kRejected,

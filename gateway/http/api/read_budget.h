@@ -50,6 +50,7 @@ class BudgetedPort final : public MessagePort {
   void set_charge(std::uint64_t bytes);
   // Makes room for the first page. Returns false if there is none in time.
   [[nodiscard]] bool reserve();
+  [[nodiscard]] std::unexpected<Error> refuse();
 
   std::unique_ptr<MessagePort> port_;
   ReadBudget& budget_;
