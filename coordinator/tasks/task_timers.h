@@ -19,11 +19,7 @@ namespace waggle::coord {
 class TaskTimers {
  public:
   TaskTimers(StepContext& step, Ledger& ledger, TaskTable& table, TaskGroups& groups)
-      : step_(step),
-        ledger_(ledger),
-        table_(table),
-        queue_(table.queue()),
-        groups_(groups) {}
+      : step_(step), ledger_(ledger), table_(table), queue_(table.queue()), groups_(groups) {}
 
   void restore() { wall_offset_millis_ = step_.wall_millis() - step_.now().millis; }
   [[nodiscard]] Instant next_wake() const;

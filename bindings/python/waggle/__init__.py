@@ -34,7 +34,7 @@ _LAZY = {
     "SwarmCoordinator": "coordinator",
 }
 if TYPE_CHECKING:
-    from . import replies as replies
+    from . import replies as replies  # noqa: F401
     from .async_agent import AsyncAgent
     from .async_stream import AsyncStream
     from .consensus import ConsensusManager, ConsensusResult

@@ -5,7 +5,7 @@ import os
 from typing import Any, Self
 from urllib.parse import quote
 
-from . import _native
+from ._extension import _native
 from .coordinator import SwarmCoordinator
 from .errors import Denied, NotFound, Unavailable
 from .values import to_json, value_of

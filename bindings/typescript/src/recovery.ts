@@ -108,7 +108,7 @@ export class PageNotes {
       localStorage.removeItem(key);
       const names = writes
         .filter((one) => !known.hasCommitted(one))
-        .map(({ key, op }) => key ?? op);
+        .map((one) => one.key ?? one.op);
       if (names.length > 0)
         reportLoss(new WaggleError(`an earlier page closed with ${listOf(names, "lost write")}`));
     }
