@@ -20,11 +20,7 @@ namespace waggle::coord {
 class TaskGroups {
  public:
   TaskGroups(StepContext& step, Ledger& ledger, TaskTable& table)
-      : step_(step),
-        ledger_(ledger),
-        tables_(ledger.tables()),
-        table_(table),
-        queue_(table.queue()) {}
+      : step_(step), ledger_(ledger), tables_(ledger.tables()), queue_(table.queue()) {}
 
   void clear() { pause_ends_.clear(); }
   [[nodiscard]] Outcome write(const Session& session, const Key& key, std::string_view written,
@@ -50,7 +46,6 @@ class TaskGroups {
   StepContext& step_;
   Ledger& ledger_;
   SideTables& tables_;
-  TaskTable& table_;
   TaskQueue& queue_;
   std::set<std::pair<Instant, std::string>> pause_ends_;  // with their groups
 };

@@ -107,11 +107,10 @@ Result<Request> make_outbox_request(Json call, const AgentId& agent) {
              to_hex(hash128(fmt::format("{} {}", remote->write.outbox.value(),
                                         remote->write.number.value()))
                         .low));
-  const bool is_author = remote->write.is_author;
-  Result<Request> request =
-      is_author ? make_request(call, agent) : make_request(std::move(call), agent);
-  if (is_author && request && can_send_as_patch(*request))
-    request = as_patch(std::move(call), agent);
+  Json kept = remote->write.is_author ? call : Json();
+  Result<Request> request = make_request(std::move(call), agent);
+  if (!kept.is_null() && request && can_send_as_patch(*request))
+    request = as_patch(std::move(kept), agent);
   if (!request) return request;
   Command* const command = request->command ? &*request->command : nullptr;
   auto shared = std::make_shared<const RemoteCall>(*std::move(remote));
