@@ -96,8 +96,11 @@ class Takeover(FailoverCase):
         self.succeed("state", "put", "k", "before")
         agent = self.attached_agent("reader", "--changes")
         agent.wait_for("caught_up")
+        addresses = self.cluster.shard()["address"], owner.endpoint
         owner.process.terminate()
         self.assertEqual(owner.process.wait(PATIENCE), 0)
+        for address in addresses:  # the agent keeps dialling them
+            self.reserve_port(int(address.rpartition(":")[2]))
         self.endpoint = self.cluster.endpoints
         self.succeed("state", "put", "k", "after")
         self.assertEqual(agent.wait_for("change")["changes"][0]["value"], "after")
