@@ -91,6 +91,7 @@ export class Swarm {
   #clients = [];
   #traps = new Map();
   #lateRequests = new Map();
+  #held = new Set();
   #seenCalls = new Set();
   #streams = new Set();
   #trapped = false; // a member's stream must not bring the answer either
@@ -164,6 +165,15 @@ export class Swarm {
     return new Promise((resolve) => this.#lateRequests.set(operation, resolve));
   }
 
+  /** Like delay(), but the member's further requests with that operation wait for the delivery. */
+  hold(operation) {
+    return this.delay(operation).then((deliver) => {
+      const held = { operation, member: deliver.member };
+      this.#held.add(held);
+      return () => deliver().finally(() => this.#held.delete(held));
+    });
+  }
+
   /** The streams that are open now stay open, but bring nothing more. */
   stallStreams() {
     for (const stream of this.#streams) stream.unpipe();
@@ -224,7 +234,11 @@ export class Swarm {
       request(this.directUrl + url, { method, headers }, onAnswer).end(body);
     const fresh = this.#withoutRetries(operations, headers, lines);
     const late = takeFor(fresh, this.#lateRequests);
-    if (late) return late(() => new Promise(send).then(text));
+    const member = headers["waggle-member"];
+    if (late) return late(Object.assign(() => new Promise(send).then(text), { member }));
+    const isHeld = (held) => held.member === member && operations.includes(held.operation);
+    while (this.#held.values().some(isHeld) && !outgoing.destroyed) await sleep(5);
+    if (outgoing.destroyed && this.#held.size > 0) return;
     const trap = takeFor(fresh, this.#traps);
     if (trap && lines.length > 0) {
       this.#trapped = true;

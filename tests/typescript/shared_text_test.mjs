@@ -190,14 +190,14 @@ await scenario("others' edits appear while own ones are pending", async (swarm) 
   await text.saved();
   assert(!text.pending);
   // Each batch is held until the next letter is queued, so the typist never pauses.
-  let held = swarm.delay("insert");
+  let held = swarm.hold("insert");
   text.insert(3, "x");
   const [other] = await open(swarm, "bob");
   for (let batch = 0; batch < 3; batch++) {
     const deliver = await held;
     if (batch === 0) await (other.insert(1, "HELLO"), other.saved());
     text.insert(text.value.length, "x");
-    held = swarm.delay("insert");
+    held = swarm.hold("insert");
     await deliver();
   }
   const deliver = await held;
@@ -213,7 +213,7 @@ await scenario("queued edits in repeated text are left for the server to place",
   other.set("none\nnone\n");
   await other.saved();
   const [text] = await open(swarm, "ada");
-  const held = swarm.delay("insert");
+  const held = swarm.hold("insert");
   text.insert(0, ">");
   text.insert(8, "!");
   const deliver = await held;
@@ -241,7 +241,7 @@ await scenario("edits queued across a restart keep their place in repeated text"
 await scenario("an edit keeps its place although its typist missed a change", async (swarm) => {
   await swarm.client().append("notes", { text: "none\nnone\n" });
   const [text] = await open(swarm, "ada");
-  const held = swarm.delay("insert");
+  const held = swarm.hold("insert");
   text.insert(0, ">");
   text.insert(8, "!");
   const deliver = await held;
