@@ -167,11 +167,13 @@ export class Swarm {
 
   /** Like delay(), but the member's further requests with that operation wait for the delivery. */
   hold(operation) {
-    return this.delay(operation).then((deliver) => {
-      const held = { operation, member: deliver.member };
-      this.#held.add(held);
-      return () => deliver().finally(() => this.#held.delete(held));
-    });
+    return new Promise((resolve) =>
+      this.#lateRequests.set(operation, (deliver, member) => {
+        const held = { operation, member };
+        this.#held.add(held);
+        resolve(() => deliver().finally(() => this.#held.delete(held)));
+      }),
+    );
   }
 
   /** The streams that are open now stay open, but bring nothing more. */
@@ -235,7 +237,7 @@ export class Swarm {
     const fresh = this.#withoutRetries(operations, headers, lines);
     const late = takeFor(fresh, this.#lateRequests);
     const member = headers["waggle-member"];
-    if (late) return late(Object.assign(() => new Promise(send).then(text), { member }));
+    if (late) return late(() => new Promise(send).then(text), member);
     const isHeld = (held) => held.member === member && operations.includes(held.operation);
     while (this.#held.values().some(isHeld) && !outgoing.destroyed) await sleep(5);
     if (outgoing.destroyed && this.#held.size > 0) return;
