@@ -179,6 +179,8 @@ export class WriteBases {
       if (current?.type !== "json") return base;
       if (shown?.type !== "json") shown = op === "patch" ? { type: "json", value: {} } : current;
     }
+    // An own append can turn an empty array into a list, but only if that append commits.
+    if (shown?.type === "list" && record?.type === "json") shown = record;
     if (shown?.type !== "json") return base;
     const document = shown.value!;
     const members = membersOf(document, membersReplaced(entry));

@@ -149,6 +149,8 @@ def unread_changes():
     yield Case([on("rmfield", field="a")], [on("incr", field="n")], [GET], WRITES["map"][:1])
     yield Case([append, erase], [text], after=[DELETE])
     yield Case([DELETE, append, erase], [text], before=[text])  # the deletion is refused
+    yield Case([on("remove", elements=["x"]), on("append", elements=["y"]),
+                on("add", elements=["a"])], [put(["x"])], before=[DELETE])
 
 
 def groups():
