@@ -316,6 +316,15 @@ class Case(unittest.TestCase):
     def json(self, *arguments, code=0, **options):
         return json.loads(self.expect(code, *arguments, "--json", **options).stdout)
 
+    def counter(self, name):
+        """Counters are sampled, so it waits for a sample that includes its own first request."""
+        def sample():
+            return self.json("status")["counters"]
+
+        stale = sample().get("transport_bytes_in")
+        self.until(lambda: sample().get("transport_bytes_in") != stale, "a new sample")
+        return sample()[name]
+
     def issue_keys(self, *agents, swarm=None):
         """Creates AGENT.key for each, and lists it in authorized_keys.
 

@@ -159,7 +159,7 @@ class FullDisk(program.Case):
         (self.directory / "file").write_bytes(os.urandom(40 << 20))
         put = self.waggle("state", "put", "k", "--file", "file", patient=True)
         self.assertIn("no room for 'k': the upload needs 72 MiB", put.stderr)
-        self.assertLess(self.json("status")["counters"]["store_bytes_committed"], 1 << 18)
+        self.assertLess(self.counter("store_bytes_committed"), 1 << 18)
         self.out("state", "put", "k", "v", "--swarm", "other")
         self.assertNotIn("ALARM", serve.messages)
 

@@ -72,8 +72,8 @@ class Flood(program.Case):
                 agent.wait_for("settled", id=number)
                 highest = max(highest, self.descriptors(coordinator))
         agents.append(join("late"))
-        counters = self.json("status", "--counters", *key)["counters"]
-        self.assertGreater(counters["connections_refused"], 0)  # the crowd was a crowd
+        self.until(lambda: self.json("status", *key)["counters"]["connections_refused"] > 0,
+                   "a sample shows that the crowd was a crowd")
         # Half of them are kept free, but for some 500 that each of the two sockets may be ahead.
         self.assertLess(highest, DESCRIPTORS * 3 // 4)
         crowd.leave()

@@ -48,15 +48,6 @@ class LargeCase(program.Case):
         process.signal(signal.SIGTERM)
         self.assertEqual(process.wait(), 0, process.messages)
 
-    def counter(self, name):
-        """Counters are sampled, so it waits for a sample that includes its own first request."""
-        def sample():
-            return self.json("status")["counters"]
-
-        stale = sample()["transport_bytes_in"]
-        self.until(lambda: sample()["transport_bytes_in"] != stale, "a new sample")
-        return sample()[name]
-
     def group_key(self, name):
         self.out("keys", "group", name, "--for", "secret/*", coordinator=False)
         return ("--group-key", name)

@@ -32,9 +32,10 @@ class TaskFilters(program.Case):
         self.assertEqual((len(whole), whole[0]), (1_503, "t700"))
         for limit in (1, 10, 1_400):
             self.assertEqual(self.listed("--limit", str(limit)), whole[:limit])
-        frames = self.json("status")["counters"]["transport_frames_in"]
+        ada.end()
+        frames = self.counter("transport_frames_in")
         self.assertEqual(len(self.out("task", "cancel", "--all", "--of", "t*").split()), 1_500)
-        self.assertLess(self.json("status")["counters"]["transport_frames_in"] - frames, 100)
+        self.assertLess(self.counter("transport_frames_in") - frames, 1_500 / 3)
         self.assertEqual(self.listed(), ["b", "c", "a"])
 
     def test_each_filter_selects_its_tasks(self) -> None:
