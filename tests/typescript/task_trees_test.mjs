@@ -1,7 +1,7 @@
 // Trees, steps and fenced work.
 
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { promisify } from "node:util";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
@@ -95,6 +95,8 @@ await scenario("replaced work writes only where it says so", async (swarm) => {
       await unfenced(() => client.put("log", 2));`;
     const child = await promisify(execFile)(process.execPath, ["-e", script]);
     assert.equal(child.stdout, "stale_token\n");
+    for (const env of [undefined, {}])
+      assert.equal(`${execFileSync(process.execPath, ["-e", script], { env })}`, "stale_token\n");
   });
   await assert.rejects(handle.put("k", 1), waggle.Denied);
   await ada.put("after", 1);

@@ -28,7 +28,7 @@ export interface Task<Body = Json> extends Claim, TaskCalls {
   readonly parent: string | undefined;
   /** The worker's agent, with its writes fenced by this task wherever they are made. */
   readonly agent: Agent;
-  /** The value of WAGGLE_TASK_FENCE, for a process that the work starts synchronously. */
+  /** The value of WAGGLE_TASK_FENCE, for a process that does not inherit it from the work. */
   readonly fence: string;
   readonly title: string;
   readonly body: Body;

@@ -13,11 +13,13 @@ interface Storage {
   run<T>(store: readonly Fence[], action: () => T): T;
 }
 
+interface Spawner {
+  spawn(options: { envPairs?: string[] }): unknown;
+}
+
 interface Builtins {
   "node:async_hooks": { AsyncLocalStorage: new () => Storage };
-  "node:child_process": {
-    ChildProcess: { prototype: { spawn(options: { envPairs?: string[] }): unknown } };
-  };
+  "node:child_process": { ChildProcess: { prototype: Spawner } };
 }
 
 const VARIABLE = "WAGGLE_TASK_FENCE";
@@ -25,6 +27,7 @@ const { process } = globalThis as {
   process?: {
     env: Record<string, string | undefined>;
     getBuiltinModule?<Name extends keyof Builtins>(name: Name): Builtins[Name];
+    binding?(name: "spawn_sync"): Spawner;
   };
 };
 const inherited = inheritedFences();
@@ -38,17 +41,26 @@ function inheritedFences(): Fence[] {
   }
 }
 
-/** From now on, promises and child processes inherit the fences. */
-function followWork(): Storage | undefined {
-  if (!process?.getBuiltinModule) return undefined;
-  const { prototype } = process.getBuiltinModule("node:child_process").ChildProcess;
-  const { spawn } = prototype;
-  prototype.spawn = function (options) {
+function passFence(spawner: Spawner): void {
+  const { spawn } = spawner;
+  spawner.spawn = function (options) {
     if (!fences?.getStore() || !options.envPairs) return spawn.call(this, options);
     const others = options.envPairs.filter((pair) => !pair.startsWith(`${VARIABLE}=`));
     const envPairs = [...others, `${VARIABLE}=${currentFence()?.attempt ?? ""}`];
     return spawn.call(this, { ...options, envPairs });
   };
+}
+
+/** From now on, promises and child processes inherit the fences. */
+function followWork(): Storage | undefined {
+  if (!process?.getBuiltinModule) return undefined;
+  passFence(process.getBuiltinModule("node:child_process").ChildProcess.prototype);
+  try {
+    // Replacing execSync() and the like would miss a module that has already required them.
+    passFence(process.binding!("spawn_sync"));
+  } catch {
+    // Deno, Bun and Node's permission model do not give access to it.
+  }
   return new (process.getBuiltinModule("node:async_hooks").AsyncLocalStorage)();
 }
 
