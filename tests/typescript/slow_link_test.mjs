@@ -97,7 +97,8 @@ describe("on a slow link", { concurrency: true }, () => {
   });
 
   slowScenario("a slow server is kept while the other addresses refuse", async (given) => {
-    given.link.delay = 1_500;
+    // The first answer takes 4.4 s, and 3.75 s count as silence. The call needs 6.6 s of its 10.
+    given.link.delay = 1_100;
     const down = await SlowLink.open(given.swarm.directUrl, RATE, 0);
     await down.close();
     const client = given.swarm.client({ ...given.slow, url: [given.link.url, down.url] });
