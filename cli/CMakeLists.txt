@@ -24,8 +24,19 @@ target_link_libraries(waggle_cli PRIVATE waggle_allocator waggle_cli_parts)
 set_target_properties(waggle_cli PROPERTIES OUTPUT_NAME waggle)
 waggle_use_precompiled(waggle_pch waggle_cli)
 if(WAGGLE_FAST_BUILD)
-  # The tests start it thousands of times, and relocating it takes a quarter of a short command.
+  # The tests start it thousands of times, and loading takes most of a short command.
   target_link_options(waggle_cli PRIVATE -no-pie)
+  if(WAGGLE_HAVE_MOLD)
+    # mold prefers an archive to a later shared library, which --as-needed then leaves out.
+    foreach(name IN ITEMS ssl crypto capnp kj GeographicLib xxhash zstd lz4 z gflags snappy bz2)
+      find_library(library_${name} ${name} NO_CACHE)
+      cmake_path(REPLACE_EXTENSION library_${name} .a OUTPUT_VARIABLE archive)
+      if(EXISTS "${archive}")
+        target_link_options(waggle_cli PRIVATE "${archive}")
+      endif()
+    endforeach()
+    target_link_libraries(waggle_cli PRIVATE -Wl,--as-needed)
+  endif()
 endif()
 if(WAGGLE_STATIC_ROCKSDB AND TARGET RocksDB::rocksdb AND NOT WAGGLE_SANITIZE)
   set_target_properties(waggle_cli PROPERTIES LINKS_STATIC_ROCKSDB ON)  # see memory/CMakeLists.txt
