@@ -19,7 +19,8 @@ import tidy_units
 BUILD = Path("build/tidy")
 NODE_TOOLS = Path("build/javascript")
 # These take most of clang-tidy's time. `./dev tidy` runs them.
-SLOW_CHECKS = ("clang-analyzer-*", "bugprone-reserved-identifier")
+SLOW_CHECKS = ("clang-analyzer-*", "bugprone-reserved-identifier",
+               "bugprone-forward-declaration-namespace")
 BARE_MUTEX = re.compile(r"(?<!unique_lock<)\bstd::(recursive_|timed_)*mutex\b")
 SANITIZER_BRANCH = re.compile(r"\bWAGGLE_(IF_)?[AT]SAN\b")
 MAY_USE_STD_MUTEX = ("base/mutex.h", "bench", "examples", "include", "tests")
