@@ -50,7 +50,7 @@ endfunction()
 
 foreach(part RANGE 3)
   math(EXPR from "${part} * 10 + 1")
-  waggle_seeded_test(model_${part} model ${from} 2 8 --front-end json_lines python commands)
+  waggle_seeded_test(model_${part} model ${from} 1 9 --front-end json_lines python commands)
 endforeach()
 # These run behind a faulty proxy, and mostly wait.
 waggle_seeded_test(model_typescript model 1 1 2 --front-end typescript)

@@ -86,6 +86,7 @@ class Flood(program.Case):
         coordinator = self.serve(heartbeat=HEARTBEAT)
         self.check_served(coordinator, self.attached_agent)
 
+    @program.long_tier
     @program.without_quarantine
     def test_a_crowd_of_strangers_before_a_coordinator_with_keys(self):
         self.issue_keys(*(f"a{i}" for i in range(AGENTS)), "late")

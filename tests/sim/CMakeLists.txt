@@ -14,11 +14,9 @@ endif()
 add_executable(waggle_sim main.cc)
 target_link_libraries(waggle_sim PRIVATE waggle_sim_world)
 
-# 400 seeds in four parts. A longer run: ./dev sim --seeds 100000
-foreach(part RANGE 3)
-  math(EXPR from "${part} * 100 + 1")
-  waggle_add_test(sim_seeds_${part} LABEL sim COMMAND waggle_sim --seeds 100 --from ${from} --jobs 1)
-endforeach()
+# A longer run: ./dev sim --seeds 100000
+waggle_add_test(sim_seeds LABEL sim COMMAND waggle_sim --seeds 200 --from 1 --jobs 1)
+waggle_add_test(sim_seeds_long LABEL long COMMAND waggle_sim --seeds 200 --from 201 --jobs 1)
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} LIBS waggle_sim_world LABEL sim)
