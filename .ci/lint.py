@@ -44,7 +44,7 @@ def compiler_commands(files: list[Path], selected: Selection) -> Iterator[Comman
         for path in unit.files:
             if path.is_file() and SANITIZER_BRANCH.search(path.read_text()):
                 yield ["clang++-22", "-fsyntax-only", "-DWAGGLE_ASAN", "-DWAGGLE_TSAN", *unit.flags,
-                       path]
+                       "-xc++-header" if path.suffix == ".h" else "-xc++", path]
 
 
 def uses_checked_mutexes(path: Path) -> bool:
@@ -103,6 +103,8 @@ def main() -> int:
                         help="folders or files to lint, relative to the root (default: all)")
     parser.add_argument("--update-baseline", action="store_true",
                         help=f"record moved files in {new_files.BASELINE_LIST} and exit")
+    parser.add_argument("--new-only", action="store_true",
+                        help="do not compile the units that have only older files")
     options = parser.parse_args()
     if options.update_baseline:
         new_files.update_baseline_list()
@@ -115,9 +117,10 @@ def main() -> int:
         return any(file.is_relative_to(os.path.relpath(path)) for path in options.paths)
 
     files = list(filter(selected, new_files.new_files()))
+    compiled = set(files).__contains__ if options.new_only else selected
     failures = list(map(uses_checked_mutexes, files)).count(False)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        failures += list(pool.map(passes, commands(files, selected))).count(False)
+        failures += list(pool.map(passes, commands(files, compiled))).count(False)
     print(f"lint: {len(files)} files, {failures} failed checks")
     return 1 if failures else 0
 

@@ -26,7 +26,7 @@ struct Counter {
 
 @unittest.skipUnless(all(map(shutil.which, TOOLS)), "./dev setup installs the linters")
 class Lint(unittest.TestCase):
-    def lint(self, planted: dict[str, str]) -> tuple[int, str]:
+    def lint(self, planted: dict[str, str], *options: str) -> tuple[int, str]:
         tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
         files = {name: (ROOT / name).read_text()
                  for name in (".clang-format", ".clang-tidy", "base/mutex.h")}
@@ -41,8 +41,8 @@ class Lint(unittest.TestCase):
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             (tree / name).write_text(text)
         subprocess.run(["git", "init", "--quiet"], cwd=tree, check=True)
-        done = subprocess.run([sys.executable, "-B", ROOT / ".ci/lint.py"], cwd=tree, text=True,
-                              capture_output=True)
+        done = subprocess.run([sys.executable, "-B", ROOT / ".ci/lint.py", *options], cwd=tree,
+                              text=True, capture_output=True)
         return done.returncode, done.stdout + done.stderr
 
     def test_each_planted_fault_fails_it(self) -> None:
@@ -62,6 +62,12 @@ class Lint(unittest.TestCase):
         status, output = self.lint({
             "ops/old.cc": "#include <mutex>\nstd::mutex  bare;\ndouble half = 1 / 2 * 1.0;\n"})
         self.assertEqual(status, 0, output)
+
+    def test_new_only_leaves_out_the_units_without_a_new_file(self) -> None:
+        status, output = self.lint({"ops/old.cc": WARNS, "tests/old_test.cc": WARNS}, "--new-only")
+        self.assertEqual(status, 1, output)
+        self.assertIn("ops/old.cc:", output)
+        self.assertNotIn("old_test.cc", output)
 
     def test_the_preset_has_the_flags_that_these_cases_assume(self) -> None:
         presets = json.loads((ROOT / "CMakePresets.json").read_text())["configurePresets"]
