@@ -8,3 +8,4 @@ waggle_test(NAME cluster_test SOURCES ${sources} LIBS waggle_cluster LABEL integ
 waggle_set_tests("^cluster_partition_test$" SKIP_RETURN_CODE 77)  # it needs root
 # These repeat, under load, what other tests show one fault at a time.
 waggle_set_tests("^cluster_(faults|drill)_test$" LABELS long)
+waggle_set_tests("^cluster_large_values_test$" LABELS long)

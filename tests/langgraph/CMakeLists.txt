@@ -26,7 +26,7 @@ if(TARGET waggle_python)
   endforeach()
   waggle_add_test(langgraph_python_release_generator LABEL long ENVIRONMENT "${imports}"
     COMMAND ${launcher} "${tests}/releases/generate.py" trial --folder "${CMAKE_CURRENT_BINARY_DIR}")
-  waggle_add_test(langgraph_python_demo COMMAND ${launcher}
+  waggle_add_test(langgraph_python_demo LABEL long COMMAND ${launcher}
     "${PROJECT_SOURCE_DIR}/examples/langgraph/langgraph_demo.py" "${PROJECT_BINARY_DIR}"
     --language python)
   waggle_set_tests("_python_" SKIP_RETURN_CODE 77)

@@ -4,4 +4,5 @@ if(TARGET waggle_python)
     list(APPEND environment PYTHONMALLOC=malloc)  # so that the use of a freed object is seen
   endif()
   waggle_python_tests(python ${environment})
+  waggle_set_tests("^python_large_values_test$" LABELS long)
 endif()
