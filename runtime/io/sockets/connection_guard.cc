@@ -156,7 +156,11 @@ bool ConnectionGuard::take_events(Monitor& monitor) {
 
 void ConnectionGuard::accepted(int socket, int connection) {
   const Instant now = monotonic_now();
-  Connection& entry = connections_[connection];
+  // Each socket has its own queue of events, so this one may concern an earlier use of the
+  // descriptor. A client of the main socket whose entry is lost would never be admitted.
+  const auto [found, is_new] = connections_.try_emplace(connection);
+  Connection& entry = found->second;
+  if (!is_new && entry.socket == explaining_ && socket != explaining_) return;
   if (entry.ending) --ending_;
   entry = {.socket = socket, .number = next_number_++};
   if (zap_ && socket == explaining_) entry.user = peer_user(connection);
