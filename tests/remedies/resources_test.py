@@ -31,13 +31,9 @@ class FaultyDisk:
 
 
 class Resources(RemedyCase):
-    def counter(self, name):
-        return self.json("status")["counters"].get(name)
-
     @program.without_quarantine
     def test_deleting_ends_a_lack_of_memory(self):
         empty = self.serve()
-        self.until(lambda: self.counter("memory_resident_bytes"), "the first sample")
         budget = self.counter("memory_resident_bytes") + program.MEMORY_FACTOR * 120 * MEBIBYTE
         server = self.restart(empty, config=f'[coordinator]\nmemory_budget = "{budget}B"\n')
         value = self.directory / "value"
