@@ -142,10 +142,11 @@ bool ConnectionGuard::take_events(Monitor& monitor) {
     if (!told) return false;
     const std::lock_guard lock(mutex_);
     if (told->event == ZMQ_EVENT_ACCEPTED) {
-      accepted(monitor.socket, told->value);
+      accepted({monitor.socket, told->value});
     } else if (told->event == ZMQ_EVENT_ACCEPT_FAILED) {
       // Somebody else took the last ones.
-      if (told->value == EMFILE || told->value == ENFILE) make_room(first_kept_free() + kAtLeast);
+      if (told->value == EMFILE || told->value == ENFILE)
+        make_room({monitor.socket, first_kept_free() + kAtLeast});
     } else {
       // A socket that listens no more has lost all who came by it.
       ended(monitor.socket, told->event == ZMQ_EVENT_CLOSED ? -1 : told->value);
@@ -154,16 +155,12 @@ bool ConnectionGuard::take_events(Monitor& monitor) {
   return true;
 }
 
-void ConnectionGuard::accepted(int socket, int connection) {
+void ConnectionGuard::accepted(Key connection) {
   const Instant now = monotonic_now();
-  // Each socket has its own queue of events, so this one may concern an earlier use of the
-  // descriptor. A client of the main socket whose entry is lost would never be admitted.
-  const auto [found, is_new] = connections_.try_emplace(connection);
-  Connection& entry = found->second;
-  if (!is_new && entry.socket == explaining_ && socket != explaining_) return;
+  Connection& entry = connections_[connection];
   if (entry.ending) --ending_;
-  entry = {.socket = socket, .number = next_number_++};
-  if (zap_ && socket == explaining_) entry.user = peer_user(connection);
+  entry = {.number = next_number_++};
+  if (zap_ && connection.socket == explaining_) entry.user = peer_user(connection.descriptor);
   while (!newcomers_.empty() && newcomers_.front().since + kHandshakeTime < now)
     newcomers_.pop_front();
   newcomers_.push_back({connection, entry.number, now});
@@ -172,17 +169,10 @@ void ConnectionGuard::accepted(int socket, int connection) {
 
 // `connection` -1: all of the socket.
 void ConnectionGuard::ended(int socket, int connection) {
-  const auto drop = [&](const auto& entry) {
-    const bool gone = entry.second.socket == socket;
-    if (gone && entry.second.ending) --ending_;
-    return gone;
-  };
-  if (connection < 0) {
-    std::erase_if(connections_, drop);
-  } else if (const auto found = connections_.find(connection);
-             found != connections_.end() && drop(*found)) {
-    connections_.erase(found);
-  }
+  const auto first = connections_.lower_bound({socket, connection});
+  const auto last = connections_.upper_bound({socket, connection < 0 ? INT32_MAX : connection});
+  ending_ -= std::count_if(first, last, [](const auto& entry) { return entry.second.ending; });
+  connections_.erase(first, last);
 }
 
 // Descriptors from this number on are kept free. The limit may change while the process runs.
@@ -195,19 +185,19 @@ int ConnectionGuard::first_kept_free() const {
 
 // Descriptors are given from the lowest free one on, so the newest tells how many are taken; those
 // of connections that are ending are free in a moment.
-void ConnectionGuard::make_room(int newest) {
+void ConnectionGuard::make_room(Key newest) {
   const std::int64_t most = first_kept_free();
   while (connections_.size() - ending_ > kConnections ||
-         newest - static_cast<std::int64_t>(ending_) >= most) {
+         newest.descriptor - static_cast<std::int64_t>(ending_) >= most) {
     const auto found = least_known(newest);
     if (found == connections_.end() || found->second.ending) return;
     refuse(found->first, found->second);
   }
 }
 
-void ConnectionGuard::refuse(int connection, Connection& entry) {
+void ConnectionGuard::refuse(Key connection, Connection& entry) {
   ++counters_.refused;
-  if (entry.socket != explaining_) return shut_down(connection, entry);
+  if (connection.socket != explaining_) return shut_down(connection, entry);
   entry.ending = true;
   ++ending_;
   refused_.push_back({connection, entry.number, monotonic_now()});
@@ -220,7 +210,7 @@ void ConnectionGuard::end_refused() {
           std::ssize(refused_) > std::min(kRefusedMax, first_kept_free() / 8))) {
     const auto entry = connections_.find(refused_.front().connection);
     if (entry != connections_.end() && entry->second.number == refused_.front().number)
-      static_cast<void>(::shutdown(entry->first, SHUT_RDWR));
+      static_cast<void>(::shutdown(entry->first.descriptor, SHUT_RDWR));
     refused_.pop_front();
   }
   has_refused_ = !refused_.empty();
@@ -229,8 +219,7 @@ void ConnectionGuard::end_refused() {
 // The oldest that says nothing, else the oldest that is still introducing itself, else the newest.
 // Of those that began to speak kSpeaking are spared for silent ones that came later. Bound: each is
 // looked at twice, however many come.
-std::unordered_map<int, ConnectionGuard::Connection>::iterator ConnectionGuard::least_known(
-    int newest) {
+ConnectionGuard::Connections::iterator ConnectionGuard::least_known(Key newest) {
   while (true) {
     const bool spares = !newcomers_.empty() && speaking_.size() < kSpeaking;
     std::deque<Newcomer>& from = spares ? newcomers_ : speaking_;
@@ -241,30 +230,30 @@ std::unordered_map<int, ConnectionGuard::Connection>::iterator ConnectionGuard::
     if (entry == connections_.end() || entry->second.number != oldest.number ||
         entry->second.ending)
       continue;
-    const std::uint64_t said = bytes_of(oldest.connection);
+    const std::uint64_t said = bytes_of(oldest.connection.descriptor);
     if (said < (spares ? kSignature : introduction_bytes_)) return entry;
     if (said < introduction_bytes_) speaking_.push_back(oldest);
   }
 }
 
-void ConnectionGuard::shut_down(int connection, Connection& entry) {
+void ConnectionGuard::shut_down(Key connection, Connection& entry) {
   if (std::exchange(entry.ending, true)) return;
   ++ending_;
-  static_cast<void>(::shutdown(connection, SHUT_RDWR));
+  static_cast<void>(::shutdown(connection.descriptor, SHUT_RDWR));
 }
 
 // ---- from any thread ---------------------------------------------------------------------------
 
 bool ConnectionGuard::is_refused(int connection) const {
   const std::lock_guard lock(mutex_);
-  const auto entry = connections_.find(connection);
+  const auto entry = connections_.find({explaining_, connection});
   return entry != connections_.end() &&
          std::ranges::count(refused_, entry->second.number, &Newcomer::number) > 0;
 }
 
 std::optional<uid_t> ConnectionGuard::user_of(const Frame& frame) {
   const std::lock_guard lock(mutex_);
-  const auto found = connections_.find(frame.connection());
+  const auto found = connections_.find({explaining_, frame.connection()});
   if (found == connections_.end()) return std::nullopt;
   Connection& entry = found->second;
   if (entry.user && entry.number < frame.handshake()) {
@@ -276,20 +265,20 @@ std::optional<uid_t> ConnectionGuard::user_of(const Frame& frame) {
   return std::nullopt;
 }
 
-void ConnectionGuard::in_vain(int connection) {
+void ConnectionGuard::in_vain(int socket_fd, int connection) {
   const std::lock_guard lock(mutex_);
-  const auto found = connections_.find(connection);
+  const auto found = connections_.find({socket_fd, connection});
   if (found == connections_.end() || found->second.ending) return;
   if (++found->second.in_vain <= kInVain) return;
   ++counters_.unwelcome;
-  shut_down(connection, found->second);
+  shut_down(found->first, found->second);
 }
 
 void ConnectionGuard::end_stalled(int socket_fd) {
   const std::lock_guard lock(mutex_);
   for (auto& [connection, entry] : connections_) {
-    pollfd writable{connection, POLLOUT, 0};
-    if (entry.socket != socket_fd || entry.ending || ::poll(&writable, 1, 0) != 0) continue;
+    pollfd writable{connection.descriptor, POLLOUT, 0};
+    if (connection.socket != socket_fd || entry.ending || ::poll(&writable, 1, 0) != 0) continue;
     ++counters_.unwelcome;
     shut_down(connection, entry);
   }

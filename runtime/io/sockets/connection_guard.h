@@ -32,13 +32,14 @@
 // thread-safe.
 
 #include <atomic>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <thread>
-#include <unordered_map>
 #include <vector>
 
 #include "base/limits.h"
@@ -82,7 +83,7 @@ class ConnectionGuard {
   // unknown is ended, so that it dials again.
   [[nodiscard]] std::optional<uid_t> user_of(const Frame& frame);
   // It did so; beyond kInVain it is ended.
-  void in_vain(int connection);
+  void in_vain(int socket_fd, int connection);
   // Ends the socket's connections whose send buffer is full.
   void end_stalled(int socket_fd);
 
@@ -100,8 +101,14 @@ class ConnectionGuard {
     int socket = -1;  // the descriptor of the watched socket
     Socket events;
   };
-  struct Connection {
+  // Each socket has its own queue of events, so an earlier use of a descriptor by another socket
+  // may be reported after the current one.
+  struct Key {
     int socket = -1;
+    int descriptor = -1;
+    auto operator<=>(const Key&) const = default;
+  };
+  struct Connection {
     std::uint64_t number = 0;  // tells it from others of the same descriptor
     std::uint32_t in_vain = 0;
     bool ending = false;
@@ -109,8 +116,9 @@ class ConnectionGuard {
     bool identified = false;  // user_of() has returned its user
     bool doubted = false;     // user_of() has failed for its descriptor
   };
+  using Connections = std::map<Key, Connection>;
   struct Newcomer {
-    int connection = -1;
+    Key connection;
     std::uint64_t number = 0;
     Instant since;
   };
@@ -120,14 +128,14 @@ class ConnectionGuard {
   // Returns true if more may be waiting.
   bool take_events(Monitor& monitor);
   [[nodiscard]] std::uint64_t number_handshake(std::vector<Monitor>& monitors);
-  void accepted(int socket, int connection);
+  void accepted(Key connection);
   void ended(int socket, int connection);
   [[nodiscard]] int first_kept_free() const;
-  void make_room(int newest);
-  [[nodiscard]] std::unordered_map<int, Connection>::iterator least_known(int newest);
-  void refuse(int connection, Connection& entry);
+  void make_room(Key newest);
+  [[nodiscard]] Connections::iterator least_known(Key newest);
+  void refuse(Key connection, Connection& entry);
   void end_refused();
-  void shut_down(int connection, Connection& entry);
+  void shut_down(Key connection, Connection& entry);
 
   const ZmqContext& context_;
   const std::uint64_t introduction_bytes_;
@@ -138,12 +146,12 @@ class ConnectionGuard {
   std::vector<Monitor> added_;
   std::vector<int> forgotten_;
   bool over_ = false;
-  std::unordered_map<int, Connection> connections_;  // by descriptor
-  std::deque<Newcomer> newcomers_;                   // in the order in which they came
-  std::deque<Newcomer> speaking_;  // of these, which were seen to introduce themselves
-  std::deque<Newcomer> refused_;   // ending, but not shut down yet
-  int explaining_ = -1;            // the socket of those
-  std::size_t sockets_ = 0;        // that are watched
+  Connections connections_;
+  std::deque<Newcomer> newcomers_;  // in the order in which they came
+  std::deque<Newcomer> speaking_;   // of these, which were seen to introduce themselves
+  std::deque<Newcomer> refused_;    // ending, but not shut down yet
+  int explaining_ = -1;             // the socket of those
+  std::size_t sockets_ = 0;         // that are watched
   std::uint64_t next_number_ = 1;
   std::uint64_t ending_ = 0;  // of connections_
   Counters counters_;

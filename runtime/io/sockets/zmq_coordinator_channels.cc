@@ -69,7 +69,7 @@ void ZmqCoordinatorTransport::take_channel(const SwarmId& swarm, Channel& channe
     }
     if (bytes.front() == 0) continue;  // an unsubscription
     ++counters_.subscriptions;
-    guard_->in_vain(frame.connection());
+    guard_->in_vain(channel.socket.fd(), frame.connection());
     if (const std::optional<Nonce> nonce = nonce_of(bytes.substr(1))) {
       channel.nonce_awaited = false;
       own_.push_back(Subscribed{swarm, *nonce});

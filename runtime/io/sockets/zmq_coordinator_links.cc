@@ -31,7 +31,7 @@ bool ZmqCoordinatorTransport::take_forwarded(std::string_view routing_id, const 
     router_.discard_rest();
     ++counters_.multipart;
   } else if (sender->greeting) {
-    if (!relay) guard_->in_vain(frame.connection());
+    if (!relay) guard_->in_vain(router_.fd(), frame.connection());
     relays_.on_greeting(routing_id, frame);
   } else {
     put_forwarded(std::move(peer), std::move(frame), *std::move(sender), Periodic::kNo);

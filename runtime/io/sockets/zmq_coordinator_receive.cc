@@ -67,7 +67,7 @@ bool ZmqCoordinatorTransport::admits(const Frame& frame, IdentityPtr& who) {
   who = options_.admission->find(frame.user_id());
   if (who != nullptr) return true;
   ++counters_.nobody;
-  guard_->in_vain(frame.connection());
+  guard_->in_vain(router_.fd(), frame.connection());
   return false;
 }
 
@@ -83,7 +83,7 @@ bool ZmqCoordinatorTransport::admits_user(std::string_view routing_id, const Fra
     return true;
   }
   ++counters_.nobody;
-  guard_->in_vain(frame.connection());
+  guard_->in_vain(router_.fd(), frame.connection());
   const Error& error = allowed.error();
   const bool denied = error.code == Code::kDenied;
   if (!more) {
@@ -110,7 +110,8 @@ void ZmqCoordinatorTransport::take_router() {
     if (has_body && ignores(peer)) {
       if (more) router_.discard_rest();
       // Reading what is thrown away costs the others. Who goes on for long is ended.
-      if (++counters_.ignored % kFramesInVain == 0) guard_->in_vain(frame.connection());
+      if (++counters_.ignored % kFramesInVain == 0)
+        guard_->in_vain(router_.fd(), frame.connection());
       continue;
     }
     if (!has_body || more) {
@@ -156,7 +157,8 @@ void ZmqCoordinatorTransport::put(PeerId peer, Frame frame, std::optional<LinkHe
   ++counters_.overflowed;
   // An agent never sends so much before it is answered. Whoever goes on is ended, unless other
   // clients share its connection.
-  if (++inbox.overflowed % kFramesInVain == 0 && !inbox.forwarded) guard_->in_vain(connection);
+  if (++inbox.overflowed % kFramesInVain == 0 && !inbox.forwarded)
+    guard_->in_vain(router_.fd(), connection);
 }
 
 // Takes a few frames from each peer, longest waiting first. Large frames share a budget per

@@ -1,6 +1,7 @@
 // A coordinator that runs short of descriptors, and peers that misbehave by one connection.
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <vector>
 
@@ -43,8 +44,8 @@ struct Place {
     coordinator.transport->send(SendTo{peer, bye_of(1)});
     static_cast<void>(agent.wait_for<Received>());
   }
-  std::string channel() {
-    coordinator.transport->send(OpenChannel{SwarmId("bees"), {}});
+  std::string channel(const std::string& swarm = "bees") {
+    coordinator.transport->send(OpenChannel{SwarmId(swarm), {}});
     return coordinator.wait_for<ChannelOpened>().channel;
   }
 };
@@ -100,6 +101,24 @@ BOOST_AUTO_TEST_CASE(connections_of_a_socket_that_is_gone_are_forgotten) {
     place.coordinator.take();
     return place.connections().open == 0u;
   }));
+}
+
+// Each socket has its own queue of events, so the guard sees a descriptor's uses in any order.
+BOOST_AUTO_TEST_CASE(a_connection_is_counted_although_another_socket_just_had_its_descriptor) {
+  Place place;
+  const std::array ports{place.port(), channel_port(place.channel()),
+                         channel_port(place.channel("wasps"))};
+  for (int pass = 0; pass < 10; ++pass) {
+    std::vector<RawTcp> staying;
+    for (std::size_t round = 0; round < 300; ++round) {
+      for (std::size_t i = 0; i < 10; ++i) RawTcp::to(ports[(round + 1 + i % 2) % 3]).reset();
+      staying.push_back(RawTcp::to(ports[round % 3]));
+      staying.back().read(1);
+    }
+    BOOST_REQUIRE(eventually([&] { return place.connections().open == staying.size(); }));
+    for (RawTcp& connection : staying) connection.reset();
+    BOOST_REQUIRE(eventually([&] { return place.connections().open == 0u; }));
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()
