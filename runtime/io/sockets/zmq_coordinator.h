@@ -218,6 +218,8 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
 
   [[nodiscard]] Result<Socket> bind_channel(const SwarmId& swarm, const std::string& wanted,
                                             const std::string& password);
+  [[nodiscard]] Status bind_to_free_port(Socket& socket, const SwarmId& swarm,
+                                         const std::string& wanted) const;
   // 0, EAGAIN or EHOSTUNREACH.
   [[nodiscard]] int send_frame(const PeerId& peer, Frame frame);
   void retry();

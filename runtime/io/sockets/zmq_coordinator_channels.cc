@@ -216,7 +216,19 @@ Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
   socket->set(zmq::sockopt::xpub_verbose, 1);
   if (options_.key != nullptr) socket->serve_curve(*options_.key, zap_domain(swarm));
   if (!password.empty()) socket->serve_with_password(password);
+  // In this order, so that the guard sees the first connection too.
+  if (Status watched = guard_->watch(*socket); !watched)
+    return std::unexpected(std::move(watched.error()));
+  Status bound = bind_to_free_port(*socket, swarm, wanted);
+  if (bound) return socket;
+  const int fd = socket->fd();
+  socket->close();
+  guard_->forget(fd);
+  return std::unexpected(std::move(bound.error()));
+}
 
+Status ZmqCoordinatorTransport::bind_to_free_port(Socket& socket, const SwarmId& swarm,
+                                                  const std::string& wanted) const {
   std::vector<std::uint16_t> ports;
   if (endpoint_.kind == Endpoint::Kind::kTcp) {
     const std::uint16_t low = options_.channel_port_low;
@@ -237,12 +249,8 @@ Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
   for (const std::uint16_t port : ports) {
     const Result<Endpoint> endpoint = channel_endpoint(endpoint_, swarm, port);
     if (!endpoint) return std::unexpected(endpoint.error());
-    const Status bound = socket->bind(*endpoint);
-    if (bound) {
-      if (Status watched = guard_->watch(*socket); !watched)
-        return std::unexpected(std::move(watched.error()));
-      return socket;
-    }
+    const Status bound = socket.bind(*endpoint);
+    if (bound) return {};
     text = bound.error().text;
   }
   if (ports.back() != 0) {

@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
 #include <sys/resource.h>
+#include <sys/un.h>
 
 #include "tests/runtime/io/raw_peer.h"
 #include "tests/runtime/io/scratch.h"
@@ -33,8 +37,11 @@ class FewDescriptors {
 };
 
 struct Place {
+  explicit Place(const std::string& listen = "tcp://127.0.0.1:*")
+      : coordinator(coordinator_at(context, listen)) {}
+
   ZmqContext context;
-  CoordinatorPump coordinator = coordinator_at(context, "tcp://127.0.0.1:*");
+  CoordinatorPump coordinator;
 
   [[nodiscard]] ConnectionGuard::Counters connections() const {
     return coordinator.transport->connections();
@@ -119,6 +126,29 @@ BOOST_AUTO_TEST_CASE(a_connection_is_counted_although_another_socket_just_had_it
     for (RawTcp& connection : staying) connection.reset();
     BOOST_REQUIRE(eventually([&] { return place.connections().open == 0u; }));
   }
+}
+
+// After a restart, agents dial a broadcast socket before it is open.
+BOOST_AUTO_TEST_CASE(the_first_connection_to_a_broadcast_socket_is_counted) {
+  const TempDirectory directory;
+  Place place("ipc://" + directory.file("socket"));
+  std::vector<int> early;
+  for (int i = 0; i < 150; ++i) {
+    const std::string swarm = "swarm-" + std::to_string(i);
+    sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+    channel_endpoint(place.coordinator.transport->endpoint(), SwarmId(swarm), 0)
+        ->path.copy(address.sun_path, sizeof address.sun_path - 1);
+    early.push_back(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const std::jthread dialling([&](const std::stop_token& stop) {
+      bool last_try = false;
+      while (::connect(early.back(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0 &&
+             !std::exchange(last_try, stop.stop_requested())) {
+      }
+    });
+    static_cast<void>(place.channel(swarm));
+  }
+  BOOST_TEST(eventually([&] { return place.connections().open == early.size(); }));
+  for (const int descriptor : early) ::close(descriptor);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
