@@ -14,6 +14,7 @@
 #include "base/parse_number.h"
 #include "capnp/records.h"
 #include "memory/database/rocksdb_recovery.h"
+#include "memory/database/scan_ahead.h"
 #include "memory/rows/compact_receipt.h"
 #include "memory/rows/row_table.h"
 #include "memory/rows/state_digest.h"
@@ -155,16 +156,10 @@ class RowReader {
   template <typename Row>
   Status rows(std::string_view family, Result<Row> (*read)(std::string_view, std::string_view),
               std::vector<Row>& out, const keys::Range& range = {}) const {
-    return each_row(family, read, [&out](Row row) { out.push_back(std::move(row)); }, range);
-  }
-
-  template <typename Row>
-  Status each_row(std::string_view family, Result<Row> (*read)(std::string_view, std::string_view),
-                  const auto& take, const keys::Range& range = {}) const {
     const auto add = [&](auto key, auto value) -> Status {
       Result<Row> row = read(key, value);
       if (!row) return std::unexpected(database_.bad_row(family, row.error()));
-      take(std::move(*row));
+      out.push_back(std::move(*row));
       return {};
     };
     const auto scan = [&](const RocksdbDatabase::Visit& visit) {
@@ -323,8 +318,12 @@ Result<AgentState> load_agent_rows(RocksdbDatabase& database, const ReplicaRecei
   state.view = held->view;
   state.scope = held->scope;
   state.level = held->level;
-  Status read = receive ? reader.each_row("replica", stored_rows::replica, receive)
-                        : reader.rows("replica", stored_rows::replica, state.replica);
+  Status read = scan_ahead(database, "replica", [&](auto key, auto value) -> Status {
+    Result<ReplicaRow> row = stored_rows::replica(key, value);
+    if (!row) return std::unexpected(database.bad_row("replica", row.error()));
+    receive ? receive(*std::move(row)) : state.replica.push_back(*std::move(row));
+    return {};
+  });
   if (read) read = reader.rows("outbox", stored_rows::outbox, state.outbox);
   if (read)
     read = reader.rows("meta", stored_rows::aux, state.aux, keys::starting_with(keys::kAuxPrefix));

@@ -315,6 +315,31 @@ BOOST_AUTO_TEST_CASE(an_older_agent_store_keeps_its_replica_and_can_queue_values
     BOOST_TEST(store->read_chunk({{}, {}, id}).has_value() == (id != 2));
 }
 
+BOOST_AUTO_TEST_CASE(a_large_replica_loads_whole_and_in_order_or_reports_its_damaged_row) {
+  const Scratch scratch;
+  const RocksdbOptions options = options_for(scratch.store(), StoreKind::kAgent);
+  const auto key_of = [](std::size_t i) { return "k" + std::to_string(1'000 + i); };
+  const auto text_of = [](std::size_t i) {
+    return std::string(i % 1'000 == 999 ? 900'000 : i, 'v');
+  };
+  std::vector<Row> rows;
+  for (std::size_t i = 0; i < 2'000; ++i)
+    rows.emplace_back(ReplicaRow{Key(key_of(i)), text_record(text_of(i), i + 1)});
+  BOOST_REQUIRE(open_store(options)->commit(synced(rows)) == CommitResult::kDone);
+  const std::vector<ReplicaRow> loaded = open_store(options)->load_agent().value().replica;
+  BOOST_REQUIRE(loaded.size() == rows.size());
+  for (std::size_t i = 0; i < loaded.size(); ++i) {
+    BOOST_REQUIRE(loaded[i].key.value() == key_of(i));
+    BOOST_REQUIRE(std::get<Register>(*loaded[i].record->value).bytes == text_of(i));
+  }
+  for (const std::size_t damaged : {1'999, 900, 0}) {
+    RawDatabase(scratch.database()).put("replica", key_of(damaged), "no record");
+    const Result<AgentState> state = open_store(options)->load_agent();
+    BOOST_REQUIRE(!state.has_value());
+    BOOST_TEST(mentions(state.error(), key_of(damaged)));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_store_that_has_lost_its_detached_values_is_refused_every_time) {
   const Scratch scratch;
   make_store(scratch.store());
