@@ -360,9 +360,9 @@ RocksdbDatabase::RocksdbDatabase(std::string path, const DatabaseKind& kind, con
 
 RocksdbDatabase::~RocksdbDatabase() {
   if (!db_) return;
-  // Only a later write flushes the snapshot that an agent has stored as one batch. Replaying it
-  // would double the memory of the next start. If this fails, the log still has it.
-  constexpr std::uint64_t kLargeLogBytes = 8 << 20;
+  // An agent's next start would replay a large log and then flush it anyway, and a snapshot in it
+  // would double that start's memory. If this fails, the log still has everything.
+  constexpr std::uint64_t kLargeLogBytes = 1 << 20;
   std::uint64_t unflushed = 0;
   db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
   if (unflushed > kLargeLogBytes && kind_.name == agent_database().name && !read_only_ &&
