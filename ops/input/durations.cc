@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
 #include <cmath>
+#include <optional>
+#include <utility>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "base/text.h"
@@ -116,9 +120,20 @@ std::string duration_text(std::int64_t millis) {
 }
 
 std::string wall_text(std::int64_t wall_millis) {
-  const CivilTime at = to_civil_time(wall_millis);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", at.year, at.month, at.day,
-                     at.hour, at.minute, at.millis / 1'000, at.millis % 1'000);
+  // A listing has a time in each record, and neighbours tend to share the costly part.
+  thread_local std::optional<std::chrono::minutes> last_minute;
+  thread_local std::array<char, 32> text;  // a year has at most ten characters
+  thread_local char* seconds = nullptr;
+  const auto minute =
+      std::chrono::floor<std::chrono::minutes>(std::chrono::milliseconds(wall_millis));
+  if (std::exchange(last_minute, minute) != minute) {
+    const CivilTime at = to_civil_time(wall_millis);
+    seconds = fmt::format_to(text.data(), FMT_COMPILE("{:04}-{:02}-{:02}T{:02}:{:02}:"), at.year,
+                             at.month, at.day, at.hour, at.minute);
+  }
+  const std::int64_t millis = (wall_millis % 60'000 + 60'000) % 60'000;
+  return {text.data(),
+          fmt::format_to(seconds, FMT_COMPILE("{:02}.{:03}Z"), millis / 1'000, millis % 1'000)};
 }
 
 }  // namespace waggle::cli

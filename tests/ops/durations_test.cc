@@ -72,6 +72,12 @@ BOOST_AUTO_TEST_CASE(people_read_them_back) {
   BOOST_TEST(wall_text(0) == "1970-01-01T00:00:00.000Z");
   BOOST_TEST(wall_text(1'700'000'000'123) == "2023-11-14T22:13:20.123Z");
   BOOST_TEST(wall_text(-1) == "1969-12-31T23:59:59.999Z");
+  BOOST_TEST(wall_text(-60'000) == "1969-12-31T23:59:00.000Z");
+  BOOST_TEST(wall_text(-60'001) == "1969-12-31T23:58:59.999Z");
+  BOOST_TEST(wall_text(59'999) == "1970-01-01T00:00:59.999Z");
+  BOOST_TEST(wall_text(-5) == "1969-12-31T23:59:59.995Z");
+  BOOST_TEST(wall_text(INT64_MIN) == "-292275055-05-16T16:47:04.192Z");
+  BOOST_TEST(wall_text(INT64_MAX) == "292278994-08-17T07:12:55.807Z");
 }
 
 }  // namespace
