@@ -63,6 +63,7 @@ struct Request {
   // For output that needs the stored bytes of values, or no tree. A direct "get", "list", "changes"
   // or "diff" passes its records here as they arrive, and leaves the lists of its reply empty.
   // "diff" passes a key's two sides at a time. Returning false ends a "list" or a paged "changes".
+  // An agent's "list" passes the records of its replica here too.
   std::function<bool(std::span<const Change>)> take_records{};
   // "changes" then passes each page on at once, so a key that changes meanwhile comes again.
   bool takes_pages = false;

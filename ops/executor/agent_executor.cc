@@ -338,6 +338,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
       entry.arguments.set(id_name, request.arguments.text(id_name));
   } else {
     entry.arguments = std::move(request.arguments);
+    entry.take_records = std::move(request.take_records);
   }
   if (!is_write || !entry.arguments.json().object()->empty()) entry.filter = nullptr;
 

@@ -70,17 +70,22 @@ Json settled_json(const Json& id, const WriteSettled& settled) {
   return out;
 }
 
-Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done) {
+Json read_json(const OpenRequest& request, const ReadDone& done) {
+  const Arguments& arguments = request.arguments;
   const bool single = arguments.has("key");
-  Json out = event_json(single ? "value" : "values", id);
+  Json out = event_json(single ? "value" : "values", request.id);
   out.set("at", cursor_json(done.at)).set("pending", done.pending);
   if (single && !done.changes.empty())
     return out.add_all(
         record_json(requested_elements(arguments, done.changes.front()), arguments.texts("field")));
   Json records{Json::Array{}};
   const bool keys_only = arguments.flag("keys_only");
-  for (const Change& change : done.changes)
-    records.push(keys_only ? key_json(change.key) : record_json(change));
+  if (request.take_records) {
+    request.take_records(done.changes);
+  } else {
+    for (const Change& change : done.changes)
+      records.push(keys_only ? key_json(change.key) : record_json(change));
+  }
   if (!arguments.has("keys")) out.set("more", done.more);
   return out.set("records", std::move(records));
 }
@@ -271,7 +276,7 @@ Reply last_reply(const Request& call, const Delivery& delivery) {
   request.arguments = call.arguments;
   if (const auto* settled = get_if<WriteSettled>(&delivery))
     return settled_reply(&request, *settled);
-  if (const auto* done = get_if<ReadDone>(&delivery)) return {read_json({}, call.arguments, *done)};
+  if (const auto* done = get_if<ReadDone>(&delivery)) return {read_json(request, *done)};
   if (const auto* failure = get_if<CommandFailed>(&delivery)) return error_reply(failure->error);
   if (holds_alternative<WriteQueued>(delivery)) return offer_reply(request);
   const AgentCallbacks callbacks{.on_event = [](const Json&) {}};
@@ -349,7 +354,7 @@ void DeliveryReporter::on(const ReadDone& done) {
   const Arguments& arguments = request->arguments;
   requests_.reply(
       done.request,
-      {.body = read_json(request->id, arguments, done),
+      {.body = read_json(*request, done),
        .observed = callbacks_.hands_over_changes ? nullptr : observed_read(arguments, done)});
 }
 

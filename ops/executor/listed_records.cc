@@ -13,14 +13,10 @@ ListedRecords::ListedRecords(Request& request) {
   items_ = std::make_shared<std::string>();
   request.take_records = [paging, keys_only = request.arguments.flag("keys_only"),
                           items = items_](std::span<const Change> changes) {
-    if (paging == Paging::kChanges) {
+    if (paging == Paging::kChanges)
       append_changes(*items, changes);
-      return true;
-    }
-    for (const Change& change : changes) {
-      if (!items->empty()) *items += ',';
-      *items += (keys_only ? key_json(change.key) : record_json(change)).dump();
-    }
+    else
+      append_records(*items, changes, keys_only);
     return true;
   };
 }

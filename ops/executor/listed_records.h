@@ -12,6 +12,7 @@ namespace waggle::cli {
 
 class ListedRecords {
  public:
+  ListedRecords() = default;
   // Does nothing for another operation.
   explicit ListedRecords(Request& request);
 

@@ -29,6 +29,7 @@ struct OpenRequest {
   Json id;
   ReplyHandler on_reply;
   OutcomeFilter filter{};
+  decltype(Request::take_records) take_records{};
   Arguments arguments{};  // those that the reply needs
   std::chrono::steady_clock::time_point deadline{};
   bool waits = false;   // for a claim, task or message

@@ -32,6 +32,21 @@ void add_record(auto& out, const Record& record) {
   out.set("metadata", std::move(metadata));
 }
 
+void add_read_members(auto& out, const Change& read, bool key_only) {
+  const bool exists = key_only || (read.record && read.record->live());
+  out.set("key", read.key.value()).set("exists", exists);
+  if (exists && !key_only) add_record(out, *read.record);
+}
+
+void append_objects(std::string& items, std::span<const Change> changes, const auto& add_members) {
+  for (const Change& change : changes) {
+    if (!items.empty()) items += ',';
+    LineWriter item(items);
+    add_members(item, change);
+    item.finish();
+  }
+}
+
 void add_change_members(auto& out, const Change& change) {
   out.set("key", change.key.value());
   if (change.record->live()) {
@@ -65,9 +80,7 @@ Json key_json(const Key& key) {
 
 Json record_json(const Change& read) {
   Json out;
-  const bool exists = read.record && read.record->live();
-  out.set("key", read.key.value()).set("exists", exists);
-  if (exists) add_record(out, *read.record);
+  add_read_members(out, read, /*key_only=*/false);
   return out;
 }
 
@@ -112,12 +125,13 @@ void add_change(LineWriter& out, const Change& change) {
 }
 
 void append_changes(std::string& items, std::span<const Change> changes) {
-  for (const Change& change : changes) {
-    if (!items.empty()) items += ',';
-    LineWriter item(items);
-    add_change(item, change);
-    item.finish();
-  }
+  append_objects(items, changes, add_change);
+}
+
+void append_records(std::string& items, std::span<const Change> reads, bool keys_only) {
+  append_objects(items, reads, [keys_only](LineWriter& item, const Change& read) {
+    add_read_members(item, read, keys_only);
+  });
 }
 
 std::string text_of(ConflictId id) {

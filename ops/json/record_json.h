@@ -35,6 +35,8 @@ inline constexpr int kContract = 1;
 // These two write the same as text, which is several times faster. `items` is the inside of a list.
 void add_change(LineWriter& out, const Change& change);
 void append_changes(std::string& items, std::span<const Change> changes);
+// The same for record_json(), or key_json() with `keys_only`.
+void append_records(std::string& items, std::span<const Change> reads, bool keys_only);
 // "C12"
 [[nodiscard]] std::string text_of(ConflictId id);
 // Adds code, level, revision and, where there are any, reason, conflict and the record that stands.

@@ -400,19 +400,20 @@ class NativeAgent : public ProcessBound {
         batches_.emplace(ticket, Batch{ticket, BatchResults(calls.size())}).first->second;
     for (Json& call : calls) {
       const std::size_t index = batch.ids.size();
-      const auto on_result = [this, &batch, index](const cli::Reply& reply) {
+      batch.bytes += json_bytes(call);
+      batch.writes.push_back(outlives_its_caller(call));
+      Result<cli::Request> request = cli::make_request(std::move(call), id_);
+      const auto records = request ? cli::ListedRecords(*request) : cli::ListedRecords();
+      const auto on_result = [this, &batch, index, records](const cli::Reply& reply) {
         if (const cli::ObservedPtr& seen = reply.observed;
             seen && (!seen->read.empty() || seen->listing))
           batch.reads.push_back(seen);
-        batch.results.set(index, reply.body);
+        batch.results.set(index, reply.body, reply.ok() ? records : cli::ListedRecords());
         if (batch.results.complete()) complete(batch);
       };
       const auto add_to_range = [&batch, index](const WriteSettled& settled) {
         return batch.results.add_to_range(index, settled);
       };
-      batch.bytes += json_bytes(call);
-      batch.writes.push_back(outlives_its_caller(call));
-      Result<cli::Request> request = cli::make_request(std::move(call), id_);
       if (request && amend) amend(*request);
       if (starts.contains(index) && request && request->command)
         if (auto* write = get_if<WriteCommand>(&*request->command)) write->start = starts.at(index);

@@ -16,14 +16,18 @@ bool BatchResults::add_to_range(std::size_t index, const WriteSettled& settled) 
   return false;
 }
 
-void BatchResults::set(std::size_t index, const Json& result) {
+void BatchResults::set(std::size_t index, const Json& result, const cli::ListedRecords& records) {
   slots_[index].is_set = true;
   if (!result.is_null()) slots_[index].text = result.dump();
+  records.complete(slots_[index].text);
   --missing_;
 }
 
 std::string BatchResults::text() const {
+  std::size_t bytes = 2;
+  for (const Slot& slot : slots_) bytes += slot.text.size() + 1;
   std::string list = "[";
+  list.reserve(bytes);
   for (const Slot& slot : slots_) {
     if (slot.text.empty()) continue;
     list.append(list.size() > 1 ? "," : "").append(slot.text);

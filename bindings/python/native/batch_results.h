@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/json/json_document.h"
+#include "ops/executor/listed_records.h"
 #include "protocol/calls/writes.h"
 
 namespace waggle::python {
@@ -22,7 +23,7 @@ class BatchResults {
   // An OutcomeFilter, so set() must follow. True if the write continues a range.
   [[nodiscard]] bool add_to_range(std::size_t index, const WriteSettled& settled);
   // `result` is null for a write that continues a range.
-  void set(std::size_t index, const Json& result);
+  void set(std::size_t index, const Json& result, const cli::ListedRecords& records = {});
 
   [[nodiscard]] bool has(std::size_t index) const { return slots_[index].is_set; }
   [[nodiscard]] bool complete() const { return missing_ == 0; }
