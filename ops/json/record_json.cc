@@ -75,7 +75,9 @@ Json::Array fields_json(const Record& record, const std::vector<std::string>& pa
 }  // namespace
 
 Json key_json(const Key& key) {
-  return Json::object({{"key", key.value()}, {"exists", true}});
+  Json out;
+  add_read_members(out, Change{key, nullptr}, /*key_only=*/true);
+  return out;
 }
 
 Json record_json(const Change& read) {
