@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 
 # C is needed by Debian's Cap'n Proto configuration, which looks for libatomic with the C compiler.
-project(waggle VERSION 0.6.0 LANGUAGES C CXX
+project(waggle VERSION 0.7.0 LANGUAGES C CXX
         DESCRIPTION "Coordinator daemon and library for swarms of agents")
 # The library is libwaggle.so.<this>: the last release that changed its binary interface.
 set(WAGGLE_SOVERSION 0.6)

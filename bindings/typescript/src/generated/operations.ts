@@ -3,7 +3,7 @@
 import type { Input } from "../values.js";
 import type { Arguments, OperationName, Replies } from "./types.js";
 
-export const VERSION = "0.6.0";
+export const VERSION = "0.7.0";
 
 export type HeldKind = "area_watch" | "claim" | "entity" | "ephemeral_key" | "offer" | "realtime_watch" | "subscription";
 
