@@ -19,6 +19,8 @@ from last_release import RECORD, ROOT, git
 TEST_PARTS = 4
 SIM_PARTS = 50
 SEEDS_PER_PART = 1000
+MODEL_PARTS = 10
+MODEL_SEEDS_PER_PART = 20
 WHEELS = " ".join(f"--python 3.{minor}" for minor in range(11, 15))
 
 
@@ -39,6 +41,9 @@ def steps_of(commit: str) -> dict[str, list[str]]:
         "thread": in_parts("sanitize thread"),
         "sim": [f"sim --seeds {SEEDS_PER_PART} --from {first_seed + part * SEEDS_PER_PART}"
                 for part in range(SIM_PARTS)],
+        "model": [f"soak model --seeds {MODEL_SEEDS_PER_PART} "
+                  f"--seed {first_seed + part * MODEL_SEEDS_PER_PART}"
+                  for part in range(MODEL_PARTS)],
         "bookworm": ["fresh bookworm"],
         "trixie": ["fresh trixie"],
         "conda": ["fresh conda"],

@@ -49,8 +49,8 @@ class Release(unittest.TestCase):
 
     def test_every_step_runs_once_for_a_commit_and_reports_its_time(self):
         self.assertIn("test --all -I 1,,4", self.release())
-        for step in ("tests address thread sim bookworm trixie conda compat instructions package "
-                     "arm64 data").split():
+        for step in ("tests address thread sim model bookworm trixie conda compat instructions "
+                     "package arm64 data").split():
             self.assertRegex(self.done.stderr, rf"step {step} passed in \d+ min \d+ s")
             self.assertRegex(self.done.stdout, rf"{step} +passed .* \d+ min \d+ s")
         self.assertEqual(self.release(), [])
@@ -69,6 +69,15 @@ class Release(unittest.TestCase):
         self.assertEqual(after[0], before[-1])
         starts = [int(call.split()[-1]) for call in before[:-1] + after]
         self.assertEqual(starts, list(range(starts[0], starts[0] + 50_000, 1000)))
+
+    def test_each_commit_gives_the_model_200_new_seeds(self):
+        def seeds():
+            calls = [call.split() for call in self.release("model")]
+            return {int(first) + n for _, _, _, count, _, first in calls for n in range(int(count))}
+
+        before = seeds()
+        self.commit()
+        self.assertEqual(len(seeds() - before), 200)
 
     def test_a_step_does_not_count_if_the_checkout_changed_meanwhile(self):
         self.fault.write_text("touch edited")
