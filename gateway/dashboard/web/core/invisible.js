@@ -17,7 +17,7 @@ const PATTERNS = {
 
 /**
  * The items at odd positions are the code points of the invisible characters, such as "U+202E".
- * @type {(text: string, kind: keyof PATTERNS) => string[]}
+ * @type {(text: string, kind: keyof typeof PATTERNS) => string[]}
  */
 export const splitInvisible = (text, kind) =>
   text.split(PATTERNS[kind]).map((part, index) => (index % 2 ? codePoint(part) : part));
@@ -28,7 +28,7 @@ const codePoint = (character) =>
 
 /**
  * For places that cannot hold elements.
- * @type {(text: string, kind?: keyof PATTERNS) => string}
+ * @type {(text: string, kind?: keyof typeof PATTERNS) => string}
  */
 export const escapeInvisible = (text, kind = "line") =>
   splitInvisible(text, kind)
