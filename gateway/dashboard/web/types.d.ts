@@ -26,7 +26,3 @@ interface Loading<Data> {
   data?: Data;
   error?: Failure;
 }
-
-interface JSON {
-  rawJSON?(text: string): unknown;
-}

@@ -37,12 +37,11 @@ export function setToken(value) {
 
 /**
  * Keeps the digits of a number that a double would round, so that it is shown and edited exactly.
- * @type {(name: string, value: unknown, context?: {source: string}) => unknown}
+ * @type {(name: string, value: unknown, context: {source?: string}) => unknown}
  */
-function keepDigits(_name, value, context) {
-  const mayRound =
-    typeof value === "number" && context && /.{16}|e[+-]?\d{3}/i.test(context.source);
-  return mayRound && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
+function keepDigits(_name, value, { source = "" }) {
+  const mayRound = typeof value === "number" && /.{16}|e[+-]?\d{3}/i.test(source);
+  return mayRound ? JSON.rawJSON(source) : value;
 }
 
 /** @type {(name: string, swarm: string | undefined, args: Args) => Promise<Response>} */
