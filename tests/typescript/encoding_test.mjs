@@ -20,7 +20,7 @@ test("generated JSON with 64-bit integers survives a round trip", () => {
   const pick = random(1);
   const scalars = [
     ...[2n ** 53n, -(2n ** 63n), 2n ** 64n - 1n, 2 ** 53 - 1, 0.1234567890123456, 1e20, 1e300],
-    ...[null, true, "", "\\", '":12345678901234567890', '\\" 9007199254740993', "é\n"],
+    ...[null, true, "", "\\", '":12345678901234567890', '\\" 9007199254740993', "é\n", "🐝"],
   ];
   const many = (depth) => Array.from({ length: pick(4) }, () => generate(depth - 1));
   const generate = (depth) => {
@@ -33,6 +33,13 @@ test("generated JSON with 64-bit integers survives a round trip", () => {
     const value = generate(3);
     assert.deepEqual(parseJson(toJson(value)), value);
   }
+});
+
+test("only the 64-bit integers that a number would round are read as bigints", () => {
+  for (const value of [2n ** 53n, -(2n ** 53n), 10n ** 16n, 2n ** 64n - 1n, -(2n ** 63n)])
+    assert.equal(parseJson(`${value}`), value);
+  const numbers = [2n ** 53n - 1n, 2n ** 64n, -(2n ** 63n) - 1n, "9007199254740993.0", "1e17"];
+  for (const text of numbers.map(String)) assert.equal(parseJson(text), Number(text));
 });
 
 test("what JSON cannot hold is refused", () => {

@@ -1,13 +1,11 @@
 // JSON that keeps 64-bit integers exact. Those that a number would round are bigints.
 
 import { Rejected } from "./errors.js";
-import { uniqueId } from "./unique_id.js";
 
 export type Json = null | boolean | number | bigint | string | Json[] | JsonObject;
 export type JsonObject = { [name: string]: Json };
 
 const GROUP_SIZE = 2_048;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 // These are as valid as the primitive that they wrap.
 const WRAPPERS = ["Boolean", "Date", "Number", "String"];
@@ -18,21 +16,16 @@ function fits64Bits(integer: bigint): boolean {
   return integer >= -(2n ** 63n) && integer < 2n ** 64n;
 }
 
-function needsBigInt(token: string): boolean {
-  if (!/^-?[1-9]\d{15,19}$/.test(token)) return false;
-  return !Number.isSafeInteger(Number(token)) && fits64Bits(BigInt(token));
+function keepIntegerExact(_name: string, value: unknown, { source }: { source?: string }): unknown {
+  if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
+  const integer = /^-?\d{16,20}$/.test(source!) && BigInt(source!);
+  return integer && fits64Bits(integer) ? integer : value;
 }
 
 export function parseJson(text: string): Json {
-  if (!/(?:^|[:,[\s])-?\d{16}/.test(text)) return JSON.parse(text);
-  // Large integers pass through JSON.parse() as strings with a prefix that no data contains.
-  const mark = uniqueId();
-  const marked = text.replace(STRING_OR_NUMBER, (token) =>
-    needsBigInt(token) ? `"${mark}${token}"` : token,
-  );
-  return JSON.parse(marked, (_, value) =>
-    typeof value === "string" && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value,
-  );
+  // A reviver makes parsing several times slower. Integers below 9e15 do not need it.
+  const mayRound = /(?:^|[:,[\s])-?(?:9|\d\d)\d{15}/.test(text);
+  return mayRound ? JSON.parse(text, keepIntegerExact) : JSON.parse(text);
 }
 
 /** Unlike instanceof, this also recognizes the objects of another frame or VM context. */
@@ -87,22 +80,20 @@ function isSimple(data: unknown): boolean {
   return Object.keys(data).every((name) => isScalar(name) && isScalar((data as JsonObject)[name]));
 }
 
+function checkAndEncode(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const original = this[name]; // before toJSON()
+  checkEncodable(name, name);
+  checkEncodable(name, original);
+  if (value !== original) checkEncodable(name, value);
+  if (typeof original !== "bigint") return value;
+  if (!fits64Bits(original)) throw new RangeError(`${original} does not fit in 64 bits`);
+  return JSON.rawJSON(String(original));
+}
+
 /** Throws Rejected for what JSON cannot hold. */
 export function toJson(data: unknown): string {
-  let mark: string | undefined;
-  function replace(this: Record<string, unknown>, name: string, value: unknown): unknown {
-    const original = this[name]; // before toJSON()
-    checkEncodable(name, name);
-    checkEncodable(name, original);
-    if (value !== original) checkEncodable(name, value);
-    if (typeof original !== "bigint") return value;
-    if (!fits64Bits(original)) throw new RangeError(`${original} does not fit in 64 bits`);
-    mark ??= uniqueId();
-    return `${mark}${original}`;
-  }
   try {
-    const text = isSimple(data) ? JSON.stringify(data) : JSON.stringify(data, replace);
-    return mark ? text.replace(new RegExp(`"${mark}(-?\\d+)"`, "g"), "$1") : text;
+    return isSimple(data) ? JSON.stringify(data) : JSON.stringify(data, checkAndEncode);
   } catch (error) {
     throw new Rejected(`cannot encode the arguments: ${(error as Error).message}`);
   }
