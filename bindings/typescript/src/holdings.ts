@@ -68,8 +68,7 @@ function namesIn({ kind, named_by }: Holding, fields: JsonObject, reply?: JsonOb
 }
 
 function tableOf<T>(tables: Map<string, RecentMap<T>>, kind: string): RecentMap<T> {
-  if (!tables.has(kind)) tables.set(kind, new RecentMap(KEPT_MAX[kind] ?? Infinity));
-  return tables.get(kind)!;
+  return tables.getOrInsertComputed(kind, () => new RecentMap(KEPT_MAX[kind] ?? Infinity));
 }
 
 export class Holdings {
@@ -197,7 +196,7 @@ export class Holdings {
   private *resume(kind: ResumeEntry["kind"]): Generator<Restoration> {
     const byState = new Map<string, string[]>();
     for (const [name, state] of tableOf(this.states, kind))
-      if (!byState.get(state)?.push(name)) byState.set(state, [name]);
+      byState.getOrInsert(state, []).push(name);
     const entries = [...byState].flatMap(([state, all]) =>
       [...inGroups(all)].map((names) => ({ kind, names, state })),
     );

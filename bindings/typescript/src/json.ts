@@ -6,7 +6,6 @@ export type Json = null | boolean | number | bigint | string | Json[] | JsonObje
 export type JsonObject = { [name: string]: Json };
 
 const GROUP_SIZE = 2_048;
-const LONE_SURROGATE = /\p{Surrogate}/u;
 // These are as valid as the primitive that they wrap.
 const WRAPPERS = ["Boolean", "Date", "Number", "String"];
 // Even if these have properties, their contents are elsewhere.
@@ -57,17 +56,14 @@ function wouldBeLost(value: unknown): boolean {
 }
 
 function checkEncodable(name: string, value: unknown): void {
-  if (typeof value === "string" && LONE_SURROGATE.test(value))
-    throw new TypeError(`"${wellFormed(name)}" has half of a surrogate pair, such as a cut emoji`);
+  if (typeof value === "string" && !value.isWellFormed())
+    throw new TypeError(
+      `"${name.toWellFormed()}" has half of a surrogate pair, such as a cut emoji`,
+    );
   if (!wouldBeLost(value)) return;
   const isObject = typeof value === "object" && !WRAPPERS.includes(tagOf(value));
   const what = isObject ? value?.constructor?.name || tagOf(value) : String(value);
   throw new TypeError(`"${name}" holds ${what}, which is not JSON`);
-}
-
-/** Replaces each half of a surrogate pair, which UTF-8 cannot encode, with U+FFFD. */
-export function wellFormed(text: string): string {
-  return text.split(LONE_SURROGATE).join("\ufffd");
 }
 
 /** True for a plain object of scalars that need no check or conversion, as most calls are. */
@@ -75,7 +71,7 @@ function isSimple(data: unknown): boolean {
   if (!data || Object.getPrototypeOf(data) !== Object.prototype) return false;
   const isScalar = (value: unknown) =>
     typeof value === "string"
-      ? !LONE_SURROGATE.test(value)
+      ? value.isWellFormed()
       : value === undefined || typeof value === "boolean" || Number.isFinite(value);
   return Object.keys(data).every((name) => isScalar(name) && isScalar((data as JsonObject)[name]));
 }

@@ -368,8 +368,7 @@ export class LocalCopy<T = Value> {
   private setCaughtUp(caughtUp: boolean): void {
     if (caughtUp === this.hasCaughtUp) return;
     this.hasCaughtUp = caughtUp;
-    const notify = async () => this.options.onCaughtUp?.(caughtUp);
-    notify().catch(this.connection.report);
+    Promise.try(() => this.options.onCaughtUp?.(caughtUp)).catch(this.connection.report);
   }
 
   /** A large state may take any time, as long as it keeps arriving. */

@@ -4,7 +4,7 @@ import { abortable, ignore, Scope } from "./cancellation.js";
 import { NotFound, Rejected } from "./errors.js";
 import type { OfferInput, StateRequestEvent } from "./generated/types.js";
 import { isPlainKey, matchesKey } from "./glob.js";
-import { type JsonObject, toJson, wellFormed } from "./json.js";
+import { type JsonObject, toJson } from "./json.js";
 import type { MemberCalls } from "./member_calls.js";
 import { encodeArguments, type Input, keyedValues } from "./values.js";
 
@@ -38,8 +38,8 @@ function isDeeperThan(levels: number, value: unknown): boolean {
 
 function invalidOffer(key: unknown, cause: string): JsonObject {
   return {
-    key: typeof key === "string" ? wellFormed(key) : null,
-    conversion_error: wellFormed(cause),
+    key: typeof key === "string" ? key.toWellFormed() : null,
+    conversion_error: cause.toWellFormed(),
   };
 }
 

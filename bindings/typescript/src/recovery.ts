@@ -24,7 +24,7 @@ export interface Numbered {
 
 export function newOutboxId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(8));
-  return Array.from(bytes, (byte) => (byte || 1).toString(16).padStart(2, "0")).join("");
+  return bytes.map((byte) => byte || 1).toHex();
 }
 
 export function outboxRequest({ outbox, stored }: Pick<Numbered, "outbox" | "stored">): Request {

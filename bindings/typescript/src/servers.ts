@@ -73,8 +73,7 @@ export class Servers {
   }
 
   private isSilent(server: Transport): Promise<boolean> {
-    if (!this.probes.has(server)) this.probes.set(server, this.probe(server));
-    return this.probes.get(server)!;
+    return this.probes.getOrInsertComputed(server, () => this.probe(server));
   }
 
   /** The link may be what is slow, so a server is silent only if another can answer before it. */

@@ -10,7 +10,7 @@ import type { Connection } from "./connection.js";
 import { parseCursor, type Position } from "./cursors.js";
 import { isTemporary, Rejected, Unavailable, type WaggleError } from "./errors.js";
 import type { Journal } from "./journal.js";
-import { type JsonObject, wellFormed } from "./json.js";
+import type { JsonObject } from "./json.js";
 import type { Outbox } from "./outbox.js";
 import { TrackedPromise, type QueuedWrite } from "./queued_write.js";
 import { unknownOutcome } from "./retry.js";
@@ -203,7 +203,7 @@ export class SharedText {
       Number.isInteger(at) && at >= 0 && at <= value.length && !splitsPair(value, at);
     if (!isIndex(index) || !isIndex(index + count) || count < 0)
       throw new Rejected(`${index} to ${index + count} is outside the text, or splits a character`);
-    if (typeof text !== "string" || wellFormed(text) !== text)
+    if (typeof text !== "string" || !text.isWellFormed())
       throw new Rejected("expected a string without half of a surrogate pair");
   }
 

@@ -1,7 +1,7 @@
 // Conversions between JavaScript values and the JSON of the operation table.
 
 import { Denied, Rejected } from "./errors.js";
-import { type Json, type JsonObject, parseJson, toJson, wellFormed } from "./json.js";
+import { type Json, type JsonObject, parseJson, toJson } from "./json.js";
 import { maskSecrets } from "./secret_masking.js";
 
 /** Milliseconds, or text such as "5m". */
@@ -60,7 +60,7 @@ function convert(args: object, durations: readonly string[]): object {
       throw new Rejected("a version in depends_on is undefined; pass 0 for an absent key");
     // A failure must be reported even if its text was cut within a character.
     if ((name === "why" || name === "output") && typeof value === "string")
-      return [name, wellFormed(maskSecrets(value))];
+      return [name, maskSecrets(value).toWellFormed()];
     if (name === "value" && value instanceof Uint8Array) return ["base64", value.toBase64()];
     if (typeof value === "number" && (name === "amount" || (name === "value" && isCounter)))
       return [name, withoutRoundingError(value)];
