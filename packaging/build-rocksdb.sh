@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# build-rocksdb.sh DIRECTORY: builds Debian's RocksDB source without assertions and with the
-# processor's CRC instruction, as DIRECTORY/librocksdb.a. It has the version and the patches of the
-# installed librocksdb-dev, whose headers it is used with.
+# build-rocksdb.sh DIRECTORY: builds Debian's RocksDB source as DIRECTORY/librocksdb.a, without
+# RocksDB's own assertions, but with those of the standard library and with the processor's CRC
+# instruction. It has the version and the patches of the installed librocksdb-dev, whose headers it
+# is used with.
 set -euo pipefail
 
 version="$(dpkg-query --show --showformat '${source:Version}' librocksdb-dev)"
@@ -36,7 +37,7 @@ END
 fi
 # RocksDB 7 relies on other standard headers to include <cstdint>.
 cmake -S rocksdb-*/ -B objects -G Ninja -DCMAKE_BUILD_TYPE=Release \
-    -DCMAKE_CXX_FLAGS_RELEASE="-O2 -DNDEBUG -fno-semantic-interposition -include cstdint" \
+    -DCMAKE_CXX_FLAGS_RELEASE="-O2 -DNDEBUG -D_GLIBCXX_ASSERTIONS -fno-semantic-interposition -include cstdint" \
     -DCMAKE_POSITION_INDEPENDENT_CODE=ON -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=40 \
     -DPORTABLE=ON -DUSE_RTTI=ON -DFAIL_ON_WARNINGS=OFF -DROCKSDB_BUILD_SHARED=OFF \
     -DWITH_{LZ4,ZSTD,SNAPPY}=ON -DWITH_{GFLAGS,LIBURING,TESTS,TOOLS,CORE_TOOLS,BENCHMARK_TOOLS}=OFF
