@@ -5,6 +5,7 @@ An answer is named "SOURCE: QUESTION". Most questions are a command line; the ot
 
 import json
 import lzma
+import os
 import pathlib
 import subprocess
 from collections.abc import Iterable
@@ -78,6 +79,17 @@ class Examination(program.Case):
         for name, answer in self.examine(archive, expected).items():
             with self.subTest(name):
                 self.assertEqual(shaped_like(answer, expected[name]), expected[name])
+
+    def run_tablet(self, step: str) -> None:
+        """Runs a step of tablet.mjs, beside a coordinator with the directory `store`."""
+        server = self.serve("--data", "store", "--http", "127.0.0.1:0",
+                            env=program.environment(**RETENTION))
+        subprocess.run(["node", DATA.with_name("tablet.mjs"),
+                        f"{os.environ['WAGGLE_TYPESCRIPT']}/dist/index.js", step,
+                        server.ready["http"], f"http://127.0.0.1:{self.reserve_port(0)}"],
+                       cwd=self.directory, check=True, timeout=program.HANG_LIMIT)
+        server.process.terminate()
+        self.assertEqual(server.wait(), 0, server.messages)
 
     def examine_store(self) -> None:
         self.answers["store: doctor"] = self.json("doctor", "--store", "store")

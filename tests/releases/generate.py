@@ -262,9 +262,15 @@ class Generator(DatabaseCase, Examination):
         self.stop_agent(ada)
         self.stop(server)
         self.out("snapshot", "save", "release.wsnap", "--store", "store")
+        self.archive("store", "store.toml", "release.wsnap", "agent")
+
+    def write_storage(self) -> None:
+        self.run_tablet("fill")
+        self.archive("store", "tablet")
+
+    def archive(self, *paths: str) -> None:
         subprocess.run(["tar", "-czf", self.file, "--sort=name", "--owner=0", "--group=0",
-                        "--exclude=LOG*", "store", "store.toml", "release.wsnap", "agent"],
-                       cwd=self.directory, check=True)
+                        "--exclude=LOG*", *paths], cwd=self.directory, check=True)
 
     def write_answers(self) -> None:
         answers = {name: stable_part(name, answer)
@@ -304,7 +310,7 @@ def main() -> None:
     options = parser.parse_args()
     steps = {"write_store": "release-{}.tar.gz", "write_answers": "release-{}.tar.gz",
              "check_answers": "release-{}.tar.gz", "write_cluster": "cluster-{}.sql.gz",
-             "write_thread": "langgraph-{}.wsnap"}
+             "write_thread": "langgraph-{}.wsnap", "write_storage": "typescript-{}.tar.gz"}
     folder = options.folder.resolve()
     suite = unittest.TestSuite(Generator(step, folder / name.format(options.commit))
                                for step, name in steps.items())
