@@ -19,6 +19,9 @@ Python_add_library(waggle_python MODULE WITH_SOABI ${sources})
 target_include_directories(waggle_python SYSTEM PRIVATE "${WAGGLE_PYBIND11_INCLUDE}")
 target_link_libraries(waggle_python PRIVATE waggle fmt::fmt)
 target_compile_definitions(waggle_python PRIVATE WAGGLE_VERSION="${PROJECT_VERSION}")
+# Modules of the same compiler type share pybind11's C++ objects and exception translators. In the
+# wheel, this one has a C++ runtime of its own.
+target_compile_definitions(waggle_python PRIVATE PYBIND11_COMPILER_TYPE="_waggle")
 set_target_properties(waggle_python PROPERTIES
   OUTPUT_NAME _native
   LIBRARY_OUTPUT_DIRECTORY "${package}"
