@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Unpacks the Debian packages and the tarball outside the checkout, then uses the program and the
-# library from each.
+# Unpacks the Debian packages and the tarball outside the checkout, and builds a program with the
+# library of each. Then installs all packages in plain roots of Debian, which needs root or sudo.
 set -euo pipefail
 
-tarball="${1:?usage: packaging/check.sh TARBALL DEBIAN_PACKAGE...}"
-tests="$(cd "$(dirname "$0")/../tests" && pwd)"
+tarball="${1:?usage: packaging/check.sh TARBALL WHEEL... DEBIAN_PACKAGE...}"
+root="$(cd "$(dirname "$0")/.." && pwd)"
+tests="$root/tests"
+mapfile -t packages < <(realpath -- "$@")
 scratch="$(mktemp -d)"
 trap 'rm -rf "$scratch"' EXIT
 
@@ -36,10 +38,16 @@ check_prefix() {
 }
 
 for package in "${@:2}"; do
-    dpkg-deb --extract "$package" "$scratch"
+    [[ $package != *.deb ]] || dpkg-deb --extract "$package" "$scratch"
 done
 tar -xzf "$tarball" -C "$scratch" --strip-components=1 --one-top-level=tarball
 cd "$scratch"
-check_prefix "$scratch/usr" "$(dirname "$(find "$scratch/usr" -name libwaggle.so)")"
 check_prefix "$scratch/tarball"
+check_prefix "$scratch/usr" "$(dirname "$(find "$scratch/usr" -name libwaggle.so)")"
+
+as_root=()
+[[ $EUID -eq 0 ]] || as_root=(sudo)
+"${as_root[@]}" env DEBIAN_MIRROR="${DEBIAN_MIRROR:-}" http_proxy="${http_proxy:-}" \
+    /usr/bin/python3 -B "$root/packaging/portable/check_debian.py" "${packages[@]}" \
+    consumer/consumer "$("${CXX:-c++}" -print-file-name=libstdc++.so.6)"
 echo "package check: passed"

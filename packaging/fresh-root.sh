@@ -142,7 +142,7 @@ for name in cc c++ gcc g++; do
     printf '#!/bin/sh\nexec /opt/gcc/bin/%s-conda-linux-gnu-%s --sysroot=/ "$@"\n' "$machine" "$name" |
         install /dev/stdin "/usr/local/bin/$name"
 done
-ln -s /opt/tools/bin/{cmake,cpack,ctest,node,npm,npx} /usr/local/bin
+ln -s /opt/tools/bin/{cmake,ctest,node,npm,npx} /usr/local/bin
 echo /opt/gcc/lib >/etc/ld.so.conf.d/00-gcc.conf
 ldconfig
 END
@@ -172,7 +172,7 @@ for command in "${commands[@]}"; do
         ./dev "${words[@]}" </dev/null 2>&1 |
         tee "$scratch/log" || die "$release: ./dev $command failed"
     # apt's tools warn about the manual pages and terminal that a minimal system lacks.
-    if grep -E ': warning: |^(CMake|CPack) (Deprecation )?Warning|[a-z]Warning: ' "$scratch/log" |
+    if grep -E ': warning: |^CMake (Deprecation )?Warning|[a-z]Warning: ' "$scratch/log" |
         grep -vE '^(update-alternatives|update-rc.d|dpkg): ' >&2; then
         die "$release: ./dev $command printed the warnings above"
     fi

@@ -108,11 +108,11 @@ package_build() {
     local build="$root/build/$1" machine
     machine="$(uname -m)"
     rm -f -- "$packages_folder"/*{.deb,"$machine"*}
-    cpack --config "$build/CPackConfig.cmake" >&2
-    rm -rf -- "$packages_folder/_CPack_Packages"
+    mkdir -p "$packages_folder"
+    portable make_debian "$build" "$packages_folder"
     # The system's Python comes last, so that the build directory stays configured for it.
     make_portable "$@" /usr/bin/python3
-    "$root/packaging/check.sh" "$packages_folder"/*"$machine".tar.gz "$packages_folder"/*.deb >&2
+    "$root/packaging/check.sh" "$packages_folder"/*{"$machine".tar.gz,"$machine".whl,.deb} >&2
     WAGGLE_BUILD_DIR="$build" plain_wheel
     "$root/packaging/check-python.sh" "$root"/build/wheel/*.whl >&2
 }
@@ -122,6 +122,8 @@ package_native() {
     local machine python
     local -a pythons=()
     machine="$(uname -m)"
+    # The check on Debian 13 needs a wheel for its Python.
+    [[ $# -gt 0 || -x /usr/bin/python3.13 ]] || set -- 3.13
     for python; do pythons+=("$(find_python "linux-${machine#x86_}" "$python")"); done
     use_profile
     configure_and_build release waggle_cli waggle
@@ -158,7 +160,7 @@ prepare_arm64() {
     CONDA_SUBDIR=linux-aarch64 "$root/packaging/conda-environment.sh" "$root/build/arm64-gcc" \
         lib{gcc,stdcxx}{,-devel_linux-aarch64}'>=16' ||
         die "could not install GCC 16's libraries from conda-forge, with micromamba, mamba or conda"
-    cp --remove-destination "$root"/build/arm64-gcc/lib/lib{atomic.so,gcc_s.so.1,stdc++.so.6} \
+    cp --remove-destination "$root"/build/arm64-gcc/lib/lib{atomic.so,stdc++.so.6} \
         "$root/build/arm64-root/usr/lib/aarch64-linux-gnu"
     configure_and_build check waggle_cli
 }

@@ -12,7 +12,7 @@ from minimal_root import MinimalRoot
 from shared_libraries import CROSS, PAGE_BYTES, output
 
 ROOT = Path(__file__).resolve().parents[2]
-SECONDS = 300 if CROSS else 60
+SECONDS = 900  # only ends a check that hangs
 
 # Both commands must get past loading their library, to fail for want of a server or a network.
 ON_DEMAND = """
@@ -39,7 +39,7 @@ kill "$COPROC_PID" && wait "$COPROC_PID"
 """
 # ssl is imported last, so that it would meet our OpenSSL if that had kept its name.
 PYTHON = """
-python -I /python_swarm.py
+python -I /packages/python_swarm.py
 python -I -c 'import waggle, ssl; ssl.create_default_context()'
 """
 PYTHON_OUTPUT = ["vote: approved", "pages: 127", "regions: ['north', 'south', 'west']"]
@@ -91,7 +91,7 @@ def check(package: Path, python: Path) -> None:
     expected += TIME_ZONE_OUTPUT + ON_DEMAND_OUTPUT
     name = shlex.quote(f"/{package.name}")
     if package.suffix == ".whl":
-        root.add(ROOT / "examples/python_swarm.py", Path("/python_swarm.py"))
+        root.add(ROOT / "examples/python_swarm.py", Path("/packages/python_swarm.py"))
         install = f"""{shlex.quote(str(add_python(root, python)))} -m venv 'my venv'
             PATH="$PWD/my venv/bin:$PATH"
             python -m pip install --quiet --no-index {name}

@@ -7,9 +7,8 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from make_portable import NOTICES
 from minimal_root import MinimalRoot
-from notices import third_party_notices
+from notices import NOTICES, third_party_notices
 from shared_libraries import MACHINE, output
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}

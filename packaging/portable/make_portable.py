@@ -8,10 +8,13 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-from notices import pybind11_remark, third_party_notices
-from shared_libraries import MACHINE, bundle, output
+from notices import NOTICES, pybind11_remark, third_party_notices
+from private_symbols import make_symbols_private
+from shared_libraries import BASE, MACHINE, SYSTEM, bundle, copy_runtime, output
 
-NOTICES = "THIRD-PARTY-NOTICES.txt"
+# For a symbol version of libgcc_s, the first manylinux policy that has it on both architectures.
+# Each policy has all earlier versions.
+LIBGCC_POLICIES = {7: (2, 28), 12: (2, 35), 14: (2, 39)}
 
 
 def make_tarball(build: Path, scratch: Path, destination: Path) -> Path:
@@ -22,8 +25,11 @@ def make_tarball(build: Path, scratch: Path, destination: Path) -> Path:
         output("cmake", "--install", build, "--prefix", root, "--component", component)
     library = next(root.rglob("libwaggle.so")).resolve()
     private = library.parent / "waggle"
-    originals = bundle({root / "bin/waggle": [f"$ORIGIN/../{private.relative_to(root)}"],
-                        library: ["$ORIGIN/waggle"]}, private)
+    # The runtime has a folder of its own, in which the library does not look.
+    program, search = root / "bin/waggle", f"$ORIGIN/../{private.relative_to(root)}"
+    originals = [copy_runtime(program, private / "runtime"),
+                 *bundle({program: [f"{search}/runtime", search], library: ["$ORIGIN/waggle"]},
+                         private, SYSTEM)]
     # The loader does not search this prefix, so programs must record it. CMake does that itself.
     pc_file = library.parent / "pkgconfig/waggle.pc"
     pc_file.write_text(pc_file.read_text().replace("Libs: ", "Libs: -Wl,-rpath,${libdir} "))
@@ -41,6 +47,33 @@ def program_search_path(python: str) -> list[str]:
                f"lib/python{python}/dist-packages",  # Debian's /usr/local
                ".")  # --target
     return [f"$ORIGIN/../{folder}/waggle/_libraries" for folder in folders]
+
+
+def required_glibc(binary: Path, own: set[str]) -> tuple[int, int]:
+    """The oldest manylinux policy that has what the binary needs besides the `own` libraries."""
+    listing = output("readelf", "--dynamic", "--version-info", "--wide", binary)
+    for name in set(re.findall(r"\(NEEDED\).*\[(.*)\]", listing)) - own:
+        if not BASE.match(name):
+            raise SystemExit(f"{binary.name} needs {name}, which manylinux does not promise")
+    policies = [(2, 17)]
+    for library, versions in re.findall(r"File: (\S+).*\n((?:.*Name: .*\n)*)", listing):
+        for version in re.findall(r"Name: (\S+)", versions) if library not in own else []:
+            if glibc := re.fullmatch(r"GLIBC_(\d+)\.(\d+)[.\d]*", version):
+                policies.append((int(glibc[1]), int(glibc[2])))
+            elif version == "GLIBC_ABI_DT_RELR":
+                policies.append((2, 36))
+            elif (gcc := re.match(r"GCC_(\d+)", version)) and int(gcc[1]) <= max(LIBGCC_POLICIES):
+                policies.append(min(policy for last, policy in LIBGCC_POLICIES.items()
+                                    if int(gcc[1]) <= last))
+            else:
+                raise SystemExit(f"{binary.name} needs {version}, which manylinux does not promise")
+    return max(policies)
+
+
+def manylinux_tag(binaries: list[Path]) -> str:
+    own = {binary.name for binary in binaries}
+    major, minor = max(required_glibc(binary, own) for binary in binaries)
+    return f"manylinux_{major}_{minor}_{MACHINE}"
 
 
 def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, python: Path) -> Path:
@@ -63,12 +96,13 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
     program = Path(shutil.copy(build / "cli/waggle", scripts))
     binaries = {program: program_search_path(version), library: ["$ORIGIN/_libraries"],
                 module: ["$ORIGIN", "$ORIGIN/_libraries"]}
-    originals = bundle(binaries, package / "_libraries")
+    originals = bundle(binaries, package / "_libraries", BASE)
+    everything = [*binaries, *package.glob("_libraries/*")]
+    make_symbols_private(everything, next(package.glob("_libraries/libstdc++*")))
     (metadata / NOTICES).write_text(third_party_notices(originals, pybind11_remark(python)))
 
     abi = "cp" + suffix.split("-")[1]
-    # A manylinux tag would promise that the libstdc++ of a distribution with this glibc will do.
-    tag = f"cp{version.replace('.', '')}-{abi}-linux_{MACHINE}"
+    tag = f"cp{version.replace('.', '')}-{abi}-{manylinux_tag(everything)}"
     description = metadata / "WHEEL"
     description.write_text(re.sub(r"(?m)^Tag: .*", f"Tag: {tag}", description.read_text()))
     output(sys.executable, "-m", "wheel", "pack", "--dest-dir", destination, scratch)

@@ -5,19 +5,20 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from shared_libraries import (GCC_RUNTIME, MACHINE, SYSROOT, dependencies, gcc_library,
-                              installed_library, on_target)
+from shared_libraries import MACHINE, SYSROOT, dependencies, installed_library, on_target
 
 # What the packages require of a system, besides the parts of glibc that every program loads.
-RUNTIME = ("libm.so.6", "libresolv.so.2", "libpthread.so.0", "libdl.so.2", "librt.so.1",
-           "libutil.so.1")
+# There is no libstdc++.
+REQUIRED = ("libm.so.6", "libresolv.so.2", "libpthread.so.0", "libdl.so.2", "librt.so.1",
+            "libutil.so.1")
+# The loader of this machine may prefer the compiler's copy to Debian's.
+UNWINDER = "libgcc_s.so.1"
 
 
 class MinimalRoot:
     def __init__(self, commands: Iterable[str]) -> None:
-        self.mounts = {Path(f"/lib/{MACHINE}-linux-gnu", name): gcc_library(name)
-                       for name in GCC_RUNTIME}
-        for name in RUNTIME:
+        self.mounts = {Path(f"/lib/{MACHINE}-linux-gnu", UNWINDER): installed_library(UNWINDER)}
+        for name in REQUIRED:
             self.add_binary(installed_library(name))
         for command in commands:
             path = SYSROOT / "bin" / command
@@ -31,7 +32,7 @@ class MinimalRoot:
         for path in binary, *dependencies(binary).values():
             normal = Path(os.path.normpath(path))
             is_mounted = any(map(on_target(normal).is_relative_to, self.mounts))
-            if not is_mounted and normal.name not in GCC_RUNTIME:
+            if not is_mounted and normal.name != UNWINDER:
                 self.add(normal)
 
     def run(self, script: str, seconds: float) -> subprocess.CompletedProcess[str]:

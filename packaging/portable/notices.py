@@ -7,6 +7,7 @@ from pathlib import Path
 
 from shared_libraries import SYSROOT, on_target, output
 
+NOTICES = "THIRD-PARTY-NOTICES.txt"
 # Header-only and static libraries, whose code is inside our binaries.
 COMPILED_IN = ("cppzmq-dev", "libabsl-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev",
                "nlohmann-json3-dev", "pybind11-dev")
@@ -14,8 +15,9 @@ BOOST_HEADER = SYSROOT / "usr/include/boost/version.hpp"  # its package has the 
 QUERY = ("dpkg-query", f"--admindir={SYSROOT / 'var/lib/dpkg'}")
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 # These come with the compiler, which need not be Debian's.
-FROM_GCC = re.compile(r"lib(atomic|gcc_s|stdc\+\+)\.so")
+FROM_GCC = re.compile(r"lib(atomic|stdc\+\+)\.so")
 GCC_NOTICE = "from https://gcc.gnu.org, under GPL 3 with the GCC Runtime Library Exception 3.1"
+BACKTRACE_NOTICE = "libbacktrace, from https://gcc.gnu.org, under the 3-clause BSD licence"
 INTRODUCTION = """\
 Third-party software in this package
 
@@ -25,7 +27,9 @@ Each component with a version comes from Debian. `apt-get source NAME=VERSION` f
 code, and https://snapshot.debian.org keeps the versions that Debian has since replaced.
 
 The shared libraries are separate files, and you may replace them with your own builds. They differ
-from Debian's only in their names and in the names and search path of their dependencies.
+from the originals only in their names, in the names and search path of their dependencies, and in
+having no debugging symbols. In a wheel, packaging/portable/private_symbols.py of Waggle's source
+has also renamed their C++ symbols.
 """
 
 
@@ -60,6 +64,7 @@ def third_party_notices(libraries: Collection[Path], remark: str = "") -> str:
     packages = sorted({*COMPILED_IN, *map(package_of, {BOOST_HEADER, *libraries} - from_gcc)})
     copyrights = {source_of(package): copyright_of(package) for package in packages}
     text = "".join(section(source, copyrights[source]) for source in sorted(copyrights))
+    text += section("GCC's libraries, as Debian states their terms", copyright_of("libstdc++6"))
     # Debian's files refer to the common licences by path. The LGPL 3 builds on the GPL 3.
     cited = {"GPL-3", *re.findall(r"common-licenses/([\w.-]*\w)", text)}
     for licence in sorted(COMMON_LICENCES.iterdir()):
@@ -67,7 +72,7 @@ def third_party_notices(libraries: Collection[Path], remark: str = "") -> str:
             text += section(str(licence), licence.read_text())
     listing = "".join(f"  {source}\n" for source in sorted(copyrights))
     listing += "".join(f"  {library.name}, {GCC_NOTICE}\n" for library in sorted(from_gcc))
-    return f"{INTRODUCTION}\n{listing}{remark}{text}"
+    return f"{INTRODUCTION}\n{listing}  {BACKTRACE_NOTICE}\n{remark}{text}"
 
 
 def pybind11_remark(python: Path) -> str:

@@ -9,12 +9,14 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-# glibc and the C++ runtime come from the target system: a process can hold only one of each.
-SYSTEM = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|stdc\+\+|gcc_s))\.so")
+# Every system has these, and a process can hold only one of each. That includes libgcc_s, with
+# which glibc unwinds the stack of an exiting thread.
+BASE = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|gcc_s))\.so")
+# The C++ library uses the libstdc++ of the program that links it.
+SYSTEM = re.compile(BASE.pattern + r"|libstdc\+\+\.so")
+RUNTIME = "libstdc++.so.6"
 # Waggle opens these by name when it needs them (runtime/io/shared_library.h).
 LOADED_ON_DEMAND = ("libpq.so.5", "libczmq.so.4")
-# These come with the compiler, which need not be Debian's.
-GCC_RUNTIME = ("libstdc++.so.6", "libgcc_s.so.1")
 
 # The files of the system that the packages are for. emulate-arm64.sh sets the variable.
 SYSROOT = Path(os.environ.get("WAGGLE_SYSROOT", "/"))
@@ -55,12 +57,6 @@ def installed_library(name: str) -> Path:
     return library
 
 
-def gcc_library(name: str) -> Path:
-    if CROSS:
-        return installed_library(name)
-    return Path(output("g++", f"-print-file-name={name}").strip()).resolve()
-
-
 def patchelf(*arguments: str | Path) -> str:
     return output("patchelf", "--page-size", str(max(PAGE_BYTES)), *arguments)
 
@@ -85,23 +81,46 @@ def relink(binary: Path, names: dict[str, str], search_path: Iterable[str]) -> N
     patchelf("--force-rpath", "--set-rpath", ":".join(search_path), binary)
 
 
-def bundle(binaries: dict[Path, list[str]], folder: Path) -> list[Path]:
+def strip(binary: Path, what: str) -> None:
+    output(f"{MACHINE}-linux-gnu-strip", f"--strip-{what}", binary)
+
+
+def copy_library(original: Path, copy: Path, names: dict[str, str]) -> None:
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    shutil.copyfile(original, copy)
+    strip(copy, "unneeded")
+    patchelf("--set-soname", copy.name, copy)
+    relink(copy, names, ["$ORIGIN"])
+
+
+def copy_runtime(program: Path, folder: Path) -> Path:
+    """Copies the program's libstdc++, and returns the original. The copy keeps its name, so it
+    serves the whole process, including the system's libraries."""
+    original = dependencies(program)[RUNTIME]
+    copy_library(original, folder / RUNTIME, {})
+    return original
+
+
+def bundle(binaries: dict[Path, list[str]], folder: Path, system: re.Pattern[str]) -> list[Path]:
     """Fills the folder, and makes each binary load from the search path that it is mapped to.
+    The libraries that `system` matches are left to the target system, with all that they need.
     Returns the originals of the copied libraries."""
-    libraries = {name: installed_library(name) for name in LOADED_ON_DEMAND}
-    for binary in [*binaries, *libraries.values()]:
-        libraries |= dependencies(binary)
-    libraries = {name: path for name, path in libraries.items()
-                 if not SYSTEM.match(name) and not name.startswith("libwaggle.")}
+    libraries = {name: installed_library(name) for name in LOADED_ON_DEMAND
+                 if not system.match(name)}
+    users = [*binaries, *libraries.values()]
+    found: dict[str, Path] = {}
+    for binary in reversed(users):  # the first binary's choice prevails, as it does in a process
+        found |= dependencies(binary)
+    for binary in users:  # grows
+        for name in patchelf("--print-needed", binary).split():
+            if not (name in libraries or system.match(name) or name.startswith("libwaggle.")):
+                libraries[name] = found[name]
+                users.append(found[name])
     names = {name: private_name(name, path) for name, path in libraries.items()}
 
-    folder.mkdir(parents=True)
     for name, original in libraries.items():
-        copy = folder / names[name]
-        shutil.copyfile(original, copy)
-        patchelf("--set-soname", copy.name, copy)
-        relink(copy, names, ["$ORIGIN"])
+        copy_library(original, folder / names[name], names)
     for binary, search_path in binaries.items():
-        output(f"{MACHINE}-linux-gnu-strip", "--strip-unneeded", binary)
+        strip(binary, "debug")  # a failed check prints its stack, with the names of the functions
         relink(binary, names, search_path)
     return sorted(libraries.values())

@@ -20,5 +20,7 @@ unprivileged=()
 [[ $EUID -ne 0 ]] || unprivileged=(setpriv --reuid=65534 --regid=65534 --clear-groups)
 "${unprivileged[@]}" bwrap --unshare-all --ro-bind / / --proc /proc true ||
     skip "checking the packages needs user namespaces"
+[[ $EUID -eq 0 ]] || sudo --non-interactive true ||
+    skip "installing the packages in plain roots of Debian needs root or sudo"
 
 exec "$root/dev" package check
