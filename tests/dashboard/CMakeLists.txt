@@ -8,7 +8,8 @@ endforeach()
 waggle_add_test(dashboard_install
   COMMAND npm ci --ignore-scripts --prefer-offline --no-audit --no-fund)
 waggle_add_test(dashboard_browser_test COMMAND node browser_test.mjs
-  ENVIRONMENT "WAGGLE_SOURCE=${PROJECT_SOURCE_DIR}")
+  ENVIRONMENT "WAGGLE_SOURCE=${PROJECT_SOURCE_DIR}"
+  "NODE_COMPILE_CACHE=${PROJECT_BINARY_DIR}/tests/node_cache")
 waggle_add_test(dashboard_core_test COMMAND node core_test.mjs)
 set_tests_properties(dashboard_install PROPERTIES FIXTURES_SETUP dashboard)
 set_tests_properties(dashboard_browser_test PROPERTIES FIXTURES_REQUIRED dashboard)

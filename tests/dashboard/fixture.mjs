@@ -3,33 +3,56 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 
-import axe from "axe-core";
 import { chromium } from "playwright-core";
 
 const PROGRAM = process.env.WAGGLE_PROGRAM;
+const AXE = new URL(import.meta.resolve("axe-core/axe.min.js"));
 const DEADLINE_MS = 90_000;
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("WAGGLE_"));
 const env = { ...Object.fromEntries(inherited), WAGGLE: PROGRAM };
 
-export function launchBrowser() {
-  const onPath = process.env.PATH.split(delimiter).map((folder) => join(folder, "chromium"));
+// The last --disable-features wins, so this repeats the part of Playwright's list that matters here.
+const DISABLED_FEATURES = [
+  "AimEnabled",
+  "AvoidUnnecessaryBeforeUnloadCheckSync",
+  "DestroyProfileOnBrowserClose",
+  "LensOverlay",
+  "MediaRouter",
+  "OptimizationHints",
+  "PaintHolding",
+  // With these, each new window starts two more renderers, and costs almost three times as much.
+  "SpareRendererForSitePerProcess",
+  "WebUIOmniboxAimPopup",
+  "WebUIOmniboxPopup",
+];
+
+/**
+ * Prefers the headless shell, which has no user interface and needs much less CPU time. For tests of
+ * how a page ends, `pageLifecycle` asks for the whole browser, with its back/forward cache.
+ */
+export function launchBrowser({ pageLifecycle = false } = {}) {
+  const names = pageLifecycle ? ["chromium"] : ["chromium-headless-shell", "chromium"];
+  const folders = process.env.PATH.split(delimiter);
+  const onPath = names.flatMap((name) => folders.map((folder) => join(folder, name)));
   const executablePath = process.env.CHROMIUM ?? onPath.find(existsSync);
   if (!executablePath) {
     console.log("skipped: there is no browser; install chromium, or set CHROMIUM to its path");
     process.exit(0);
   }
   const args = [
+    `--disable-features=${DISABLED_FEATURES}`,
     "--disable-gpu",
     "--disable-quic",
     "--no-proxy-server",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
   ];
-  return chromium.launch({ executablePath, args });
+  const ignoreDefaultArgs = pageLifecycle ? ["--disable-back-forward-cache"] : [];
+  return chromium.launch({ executablePath, args, ignoreDefaultArgs });
 }
 
 export class Fixture {
@@ -115,7 +138,8 @@ export class Fixture {
   }
 
   async checkAccessibility() {
-    if (!(await this.page.evaluate("'axe' in window"))) await this.page.evaluate(axe.source);
+    if (!(await this.page.evaluate("'axe' in window")))
+      await this.page.evaluate(readFileSync(AXE, "utf8"));
     for (const [colorScheme, runOnly] of [["dark", "color-contrast"], ["light"]]) {
       await this.page.emulateMedia({ colorScheme });
       const found = await this.page.evaluate(async (only) => {

@@ -8,7 +8,8 @@ foreach(page IN ITEMS checklist shared_text)
 endforeach()
 
 set(package "${PROJECT_BINARY_DIR}/bindings/typescript")
-set(environment "WAGGLE_TYPESCRIPT=${package}" "PYTHONPATH=${python_path}")
+set(environment "WAGGLE_TYPESCRIPT=${package}" "PYTHONPATH=${python_path}"
+  "NODE_COMPILE_CACHE=${PROJECT_BINARY_DIR}/tests/node_cache")
 
 waggle_add_test(typescript_pack
   COMMAND "${PROJECT_SOURCE_DIR}/bindings/typescript/pack.sh" "${package}")

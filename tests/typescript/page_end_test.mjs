@@ -3,17 +3,12 @@
 import assert from "node:assert/strict";
 
 import { launchBrowser } from "../dashboard/fixture.mjs";
-import { chromium } from "../dashboard/node_modules/playwright-core/index.mjs";
 import { PATIENCE, scenario, until } from "./fixture.mjs";
 import { serveSite } from "./site.mjs";
 
 const origin = await serveSite();
 const flags = () => ["--http-allowed-origins", origin];
-// Playwright turns the back/forward cache off by default.
-const launch = chromium.launch.bind(chromium);
-chromium.launch = (options) =>
-  launch({ ...options, ignoreDefaultArgs: ["--disable-back-forward-cache"] });
-const browser = await launchBrowser();
+const browser = await launchBrowser({ pageLifecycle: true });
 
 /** The page has `agent` and `client`. Their errors outlive it in localStorage. */
 async function openTab(swarm) {

@@ -15,6 +15,7 @@ export async function serveSite(page = PAGE) {
   const site = createServer(async ({ url }, response) => {
     const [, script] = /^(?:\/node_modules\/waggle-swarm\/dist)?\/([\w/]+\.js)$/.exec(url) ?? [];
     response.setHeader("Content-Type", script ? "text/javascript" : "text/html");
+    if (script) response.setHeader("Cache-Control", "max-age=3600"); // for reloads and further tabs
     response.end(script ? await readFile(new URL(script, DIST)) : page);
   });
   await once(site.listen(0, "127.0.0.1").unref(), "listening");
