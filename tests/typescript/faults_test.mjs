@@ -7,7 +7,7 @@ import { mock } from "node:test";
 
 import { AcknowledgedWrites } from "../../bindings/typescript/dist/acknowledged_writes.js";
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { aborted, PATIENCE, scenario, take, until } from "./fixture.mjs";
+import { aborted, OWN_COORDINATOR, PATIENCE, scenario, take, until } from "./fixture.mjs";
 
 await scenario("a client's write applies once, also if a kill loses its answer", async (swarm) => {
   const client = swarm.client();
@@ -62,31 +62,35 @@ await scenario("a client learns at once that its round was interrupted", async (
   await Promise.all([assert.rejects(round, { code: "unknown" }), swarm.restart()]);
 });
 
-await scenario("an agent reports the writes that a restore has lost, once", async (swarm) => {
-  const ada = await swarm.agent();
-  const losses = ada.events("writes_lost");
-  const restore = async () => {
-    await swarm.restoreSnapshot();
-    const [{ writes }] = await take(losses, 1);
-    return writes.map(({ revision }) => revision);
-  };
-  await ada.put("kept", 1);
-  swarm.saveSnapshot();
-  const first = await ada.put("job/a", 1);
-  await swarm.restart();
-  assert.equal(await ada.get("job/a"), 1);
-  const second = await ada.deletePrefix("job/");
-  assert.deepEqual(await restore(), [first.revision, second.revision]);
+await scenario(
+  "an agent reports the writes that a restore has lost, once",
+  async (swarm) => {
+    const ada = await swarm.agent();
+    const losses = ada.events("writes_lost");
+    const restore = async () => {
+      await swarm.restoreSnapshot();
+      const [{ writes }] = await take(losses, 1);
+      return writes.map(({ revision }) => revision);
+    };
+    await ada.put("kept", 1);
+    swarm.saveSnapshot();
+    const first = await ada.put("job/a", 1);
+    await swarm.restart();
+    assert.equal(await ada.get("job/a"), 1);
+    const second = await ada.deletePrefix("job/");
+    assert.deepEqual(await restore(), [first.revision, second.revision]);
 
-  const third = await ada.incr("visits");
-  assert.deepEqual(await restore(), [third.revision]);
-  assert.deepEqual([await ada.get("kept"), await ada.get("visits")], [1, undefined]);
+    const third = await ada.incr("visits");
+    assert.deepEqual(await restore(), [third.revision]);
+    assert.deepEqual([await ada.get("kept"), await ada.get("visits")], [1, undefined]);
 
-  const imported = await ada.import({ records: [{ key: "kept", value: 2 }] });
-  const reverted = await ada.call("revert", { by: ada.id, since: imported.revision - 1 });
-  assert.deepEqual(await restore(), [imported.revision, imported.revision + 1]);
-  assert.equal(reverted.revision, imported.revision + 1);
-});
+    const imported = await ada.import({ records: [{ key: "kept", value: 2 }] });
+    const reverted = await ada.call("revert", { by: ada.id, since: imported.revision - 1 });
+    assert.deepEqual(await restore(), [imported.revision, imported.revision + 1]);
+    assert.equal(reverted.revision, imported.revision + 1);
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a loss during a membership is reported with its revisions", () => {
   const writes = new AcknowledgedWrites();
@@ -102,7 +106,7 @@ await scenario("a failure says whether the call may have taken effect", async (s
   await client.put("job/a", 1);
   swarm.loseAnswerTo("delete_prefix");
   await assert.rejects(client.deletePrefix("job/"), waggle.Timeout);
-  assert.equal(swarm.requests.filter(({ url }) => url === "/v1/delete_prefix").length, 1);
+  assert.equal(swarm.count("delete_prefix"), 1);
 
   swarm.disconnect();
   await assert.rejects(swarm.client({ timeout: 200 }).incr("visits"), waggle.Timeout);

@@ -1,4 +1,4 @@
-// A real coordinator for one test, and a proxy that loses what passes it.
+// A swarm on a real coordinator for one test, and a proxy that loses what passes it.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -29,11 +29,15 @@ strategy = "merge"
 `;
 export const PATIENCE = process.env.WAGGLE_SANITIZE ? 200_000 : 40_000;
 
+/** The first value in the short tier, and the second in the long one. */
+export const byTier = (short, long) => (process.env.WAGGLE_TEST_TIER === "long" ? long : short);
+
 export async function until(condition) {
-  const deadline = Date.now() + PATIENCE;
+  const start = Date.now();
   while (!(await condition())) {
-    assert(Date.now() < deadline, `not in time: ${condition}`);
-    await sleep(10);
+    const waited = Date.now() - start;
+    assert(waited < PATIENCE, `not in time: ${condition}`);
+    await sleep(Math.min(10 + waited / 2, 200)); // a condition often costs a request
   }
 }
 
@@ -58,7 +62,7 @@ export async function take(feed, count) {
 /** Runs statements as the agent "ada" in another process, which lives while `body` runs. */
 export async function withProgram(swarm, ttl, statements, body) {
   const script = `import { Agent } from "${PACKAGE}";
-    const ada = await Agent.connect({ url: "${swarm.directUrl}", id: "ada", ttl: "${ttl}" });
+    const ada = await Agent.connect(${swarm.optionsText({ id: "ada", ttl })});
     ${statements}; console.log();`;
   const child = spawn("node", ["--input-type=module", "--eval", script]);
   try {
@@ -68,6 +72,50 @@ export async function withProgram(swarm, ttl, statements, body) {
     child.kill("SIGKILL");
   }
 }
+
+class Coordinator {
+  #directory = mkdtempSync(join(tmpdir(), "waggle-typescript-"));
+  store = join(this.#directory, "store");
+  /** The next start uses this configuration, and `flags`. */
+  config = POLICIES;
+  /** Undefined while it is killed. */
+  url = undefined;
+
+  constructor(flags = []) {
+    this.flags = flags;
+  }
+
+  async start() {
+    const config = join(this.#directory, "waggle.toml");
+    writeFileSync(config, this.config, { mode: 0o600 });
+    const addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"];
+    const paths = ["--config", config, "--data", this.store];
+    const args = ["serve", "--json", "--timeout", "40s", ...addresses, ...paths, ...this.flags];
+    this.process = spawn(PROGRAM, args, { env, stdio: ["ignore", "pipe", "ignore"] });
+    this.exited = once(this.process, "exit");
+    const { value } = await createInterface(this.process.stdout)[Symbol.asyncIterator]().next();
+    this.process.stdout.unref();
+    const ready = JSON.parse(value ?? assert.fail(`waggle ${args.join(" ")} failed`));
+    [this.url, this.endpoint] = [ready.http, ready.endpoint];
+  }
+
+  async kill() {
+    this.url = undefined;
+    this.process?.ref();
+    this.process?.kill("SIGKILL");
+    await this.exited;
+  }
+
+  async remove() {
+    await this.kill();
+    rmSync(this.#directory, { recursive: true });
+  }
+}
+
+// Starting a coordinator costs more than most scenarios. An idle one does not keep Node running.
+const idleCoordinators = [];
+let swarmCount = 0;
+process.on("beforeExit", () => idleCoordinators.splice(0).forEach((one) => one.remove()));
 
 /** Clients connect to `url`, the proxy, which keeps its port while the coordinator restarts. */
 export class Swarm {
@@ -86,8 +134,8 @@ export class Swarm {
   forbidden = undefined;
   /** How many requests found no coordinator since it was killed. */
   refusals = 0;
-  /** The next start uses this configuration. */
-  config = POLICIES;
+  /** Undefined for the default swarm, which only a scenario with its own coordinator uses. */
+  name = undefined;
   #clients = [];
   #traps = new Map();
   #lateRequests = new Map();
@@ -97,30 +145,28 @@ export class Swarm {
   #trapped = false; // a member's stream must not bring the answer either
   #proxy = createServer((incoming, outgoing) => this.#forward(incoming, outgoing));
 
-  async start(...flags) {
-    this.flags = flags;
+  /** Without `flags`, it is a new swarm on a coordinator that earlier scenarios may have used. */
+  async start(flags) {
     await once(this.#proxy.listen(0, "127.0.0.1"), "listening");
     this.url = `http://127.0.0.1:${this.#proxy.address().port}`;
-    await this.serve();
+    if (!flags) this.name = `swarm${++swarmCount}`;
+    const idle = flags ? undefined : idleCoordinators.pop();
+    this.coordinator = idle ?? new Coordinator(flags);
+    if (idle) idle.process.ref();
+    else await this.serve();
   }
 
-  async serve() {
-    const config = this.file("waggle.toml", this.config);
-    const addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"];
-    const paths = ["--config", config, "--data", join(this.directory, "store")];
-    const args = ["serve", "--json", "--timeout", "40s", ...addresses, ...paths, ...this.flags];
-    this.server = spawn(PROGRAM, args, { env, stdio: ["ignore", "pipe", "ignore"] });
-    this.exited = once(this.server, "exit");
-    const { value } = await createInterface(this.server.stdout)[Symbol.asyncIterator]().next();
-    const ready = JSON.parse(value ?? assert.fail(`waggle ${args.join(" ")} failed`));
-    [this.directUrl, this.endpoint] = [ready.http, ready.endpoint];
+  get directUrl() {
+    return this.coordinator.url;
   }
 
-  async kill() {
-    this.directUrl = undefined;
+  serve() {
+    return this.coordinator.start();
+  }
+
+  kill() {
     this.refusals = 0;
-    this.server?.kill("SIGKILL");
-    await this.exited;
+    return this.coordinator.kill();
   }
 
   async restart() {
@@ -129,17 +175,11 @@ export class Swarm {
   }
 
   saveSnapshot() {
-    this.run(
-      "snapshot",
-      "save",
-      join(this.directory, "saved"),
-      "--store",
-      join(this.directory, "store"),
-    );
+    this.run("snapshot", "save", join(this.directory, "saved"), "--store", this.coordinator.store);
   }
 
   async restoreSnapshot() {
-    const store = join(this.directory, "store");
+    const { store } = this.coordinator;
     await this.kill();
     rmSync(store, { recursive: true });
     this.run("snapshot", "restore", join(this.directory, "saved"), "--store", store);
@@ -203,17 +243,29 @@ export class Swarm {
     return agent;
   }
 
-  async close() {
+  /** The options of a client in another process, which avoids the proxy unless given its `url`. */
+  optionsText(options) {
+    return JSON.stringify({ url: this.directUrl, swarm: this.name, ...options });
+  }
+
+  /** A scenario that has failed may have left its coordinator in any state. */
+  async close(hasPassed) {
     await Promise.all(this.#clients.map((client) => client.close()));
+    this.offline = true;
     this.#proxy.close();
     this.#proxy.closeAllConnections();
-    await this.kill();
+    if (hasPassed && this.name && this.directUrl) {
+      this.coordinator.process.unref();
+      idleCoordinators.push(this.coordinator);
+    } else {
+      await this.coordinator?.remove();
+    }
     rmSync(this.directory, { recursive: true });
   }
 
   #options(options) {
     const onError = (error) => this.errors.push(error);
-    return { url: this.url, timeout: PATIENCE, onError, ...options };
+    return { url: this.url, swarm: this.name, timeout: PATIENCE, onError, ...options };
   }
 
   async #forward(incoming, outgoing) {
@@ -228,8 +280,8 @@ export class Swarm {
     if (this.refusesMembers && url.startsWith("/v1/members")) return outgoing.destroy();
     const headers = { ...incoming.headers };
     delete headers["content-length"];
-    const lines = url === "/v1/members/calls" && body ? body.split("\n") : [];
-    const route = url.slice("/v1/".length).replace(/^members\?.*/, "members");
+    const [route] = url.slice("/v1/".length).split("?");
+    const lines = route === "members/calls" && body ? body.split("\n") : [];
     const operations = [route, ...lines.map((line) => JSON.parse(line).op)];
     this.requests.push({ method, headers, url, operations });
     const send = (onAnswer) =>
@@ -289,12 +341,18 @@ function takeFor(operations, actions) {
   return action;
 }
 
-/** `flags` returns further options for `waggle serve`. `length` multiplies the time limit. */
-export function scenario(name, body, flags = () => [], length = 1) {
+/** The `flags` of a scenario that needs the default swarm, or stops or changes its coordinator. */
+export const OWN_COORDINATOR = () => [];
+
+/**
+ * With `flags`, which returns further options for `waggle serve`, the scenario has a coordinator of
+ * its own. Any scenario may kill and restart its coordinator. `length` multiplies the time limit.
+ */
+export function scenario(name, body, flags = undefined, length = 1) {
   return test(name, { timeout: 2 * PATIENCE * length }, async (context) => {
     const swarm = new Swarm();
-    context.after(() => swarm.close());
-    await swarm.start(...flags(swarm));
+    context.after(() => swarm.close(context.passed));
+    await swarm.start(flags?.(swarm));
     await body(swarm);
     assert.deepEqual(swarm.errors, []);
   });

@@ -8,7 +8,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PATIENCE, scenario, until, withProgram } from "./fixture.mjs";
+import { OWN_COORDINATOR, PATIENCE, scenario, until, withProgram } from "./fixture.mjs";
 
 const wait = PATIENCE;
 
@@ -109,14 +109,18 @@ await scenario("the wait of a killed program costs a task no attempt", (swarm) =
   }),
 );
 
-await scenario("a membership outlasts a pause of its server", async (swarm) => {
-  const ada = await swarm.agent("ada", { ttl: "4s" });
-  await ada.claim("plan");
-  swarm.server.kill("SIGSTOP");
-  await sleep(4500);
-  swarm.server.kill("SIGCONT");
-  await ada.put("plan", "still mine");
-});
+await scenario(
+  "a membership outlasts a pause of its server",
+  async (swarm) => {
+    const ada = await swarm.agent("ada", { ttl: "4s" });
+    await ada.claim("plan");
+    swarm.coordinator.process.kill("SIGSTOP");
+    await sleep(4500);
+    swarm.coordinator.process.kill("SIGCONT");
+    await ada.put("plan", "still mine");
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a server that accepts connections but never answers is skipped", async (swarm) => {
   const sockets = [];
@@ -148,14 +152,21 @@ await scenario("a round does not wait for a handler that has failed", async (swa
   assert.equal(swarm.errors.splice(0).length, 2);
 });
 
-await scenario("a saved copy is replaced or refused in another swarm", async (swarm) => {
-  const [red, plain] = [swarm.client({ swarm: "red" }), swarm.client()];
-  await red.put("red", 1);
-  for (const key of "abc") await plain.put(key, 1);
-  const saved = (await red.localCopy()).save();
-  assert.deepEqual((await plain.localCopy("*", { saved })).keys(), [..."abc"]);
-  await assert.rejects(swarm.client({ swarm: "blue" }).localCopy("*", { saved }), waggle.Rejected);
-});
+await scenario(
+  "a saved copy is replaced or refused in another swarm",
+  async (swarm) => {
+    const [red, plain] = [swarm.client({ swarm: "red" }), swarm.client()];
+    await red.put("red", 1);
+    for (const key of "abc") await plain.put(key, 1);
+    const saved = (await red.localCopy()).save();
+    assert.deepEqual((await plain.localCopy("*", { saved })).keys(), [..."abc"]);
+    await assert.rejects(
+      swarm.client({ swarm: "blue" }).localCopy("*", { saved }),
+      waggle.Rejected,
+    );
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a slow request is not given up for its repeat", async (swarm) => {
   const ada = await swarm.agent("ada");

@@ -11,7 +11,16 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PACKAGE, PATIENCE, scenario, seeded, take, until } from "./fixture.mjs";
+import {
+  byTier,
+  OWN_COORDINATOR,
+  PACKAGE,
+  PATIENCE,
+  scenario,
+  seeded,
+  take,
+  until,
+} from "./fixture.mjs";
 
 const storageOf = (swarm) => join(swarm.directory, "ada");
 const open = (swarm, options) => swarm.agent("ada", { storage: storageOf(swarm), ...options });
@@ -105,9 +114,9 @@ await scenario("a copy never goes back, and counts no write twice", async (swarm
 
 await scenario("each stored write applies once and in order, through kills", async (swarm) => {
   const [random, stored] = [seeded(2), []];
-  for (let life = 0; life < 12; life++) {
+  for (let life = 0; life < byTier(5, 12); life++) {
     const script = `import { Agent } from "${PACKAGE}";
-      const ada = await Agent.connect({ url: "${swarm.url}", id: "ada", storage: "${storageOf(swarm)}" });
+      const ada = await Agent.connect(${swarm.optionsText({ url: swarm.url, id: "ada", storage: storageOf(swarm) })});
       for (let number = ${life * 10_000}; ; number++) {
         await ada.append("log", { elements: [String(number)] }).stored;
         console.log(number);
@@ -240,10 +249,11 @@ await scenario(
       ["lost", "lost"],
     );
     assert.deepEqual(copy.getAll(), { visits: 1 });
-    swarm.run("agent", "resend", "--coordinator", swarm.endpoint);
+    swarm.run("agent", "resend", "--coordinator", swarm.coordinator.endpoint);
     await until(() => copy.get("plan") === "north");
     assert.deepEqual([await ada.get("visits"), (await ada.refusedList()).writes], [11, []]);
   },
+  OWN_COORDINATOR,
 );
 
 await scenario("a write that cannot be stored fails, and is not sent", async (swarm) => {
@@ -268,24 +278,31 @@ await scenario("a write that cannot be stored fails, and is not sent", async (sw
   );
 });
 
-await scenario("a storage serves one agent and one coordinator's store", async (swarm) => {
-  const ada = await open(swarm);
-  await assert.rejects(open(swarm), /another agent uses the storage/);
-  await cut(swarm, ada);
-  await ada.put("plan", "north").stored;
-  await ada.close();
-  await assert.rejects(swarm.agent("bob", { storage: storageOf(swarm) }), /belongs to agent 'ada'/);
-  await assert.rejects(open(swarm, { storage: swarm.file("file", "") }), { reason: "storage" });
+await scenario(
+  "a storage serves one agent and one coordinator's store",
+  async (swarm) => {
+    const ada = await open(swarm);
+    await assert.rejects(open(swarm), /another agent uses the storage/);
+    await cut(swarm, ada);
+    await ada.put("plan", "north").stored;
+    await ada.close();
+    await assert.rejects(
+      swarm.agent("bob", { storage: storageOf(swarm) }),
+      /belongs to agent 'ada'/,
+    );
+    await assert.rejects(open(swarm, { storage: swarm.file("file", "") }), { reason: "storage" });
 
-  await swarm.kill();
-  rmSync(join(swarm.directory, "store"), { recursive: true });
-  await swarm.serve();
-  swarm.offline = false;
-  await assert.rejects(open(swarm), waggle.Stale);
-  assert.deepEqual(await direct(swarm).getAll(), {});
-  await mend(swarm, await open(swarm, { acceptNewStore: true }));
-  assert.deepEqual(await direct(swarm).getAll(), { plan: "north" });
-});
+    await swarm.kill();
+    rmSync(swarm.coordinator.store, { recursive: true });
+    await swarm.serve();
+    swarm.offline = false;
+    await assert.rejects(open(swarm), waggle.Stale);
+    assert.deepEqual(await direct(swarm).getAll(), {});
+    await mend(swarm, await open(swarm, { acceptNewStore: true }));
+    assert.deepEqual(await direct(swarm).getAll(), { plan: "north" });
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a large value is queued, and keeps its place in the order", async (swarm) => {
   const value = new Uint8Array(3_000_000).fill(7);
@@ -356,21 +373,25 @@ await scenario("a restart after a resend continues the agent's own outbox", asyn
   assert.deepEqual([(await ada.sharedText("notes")).value, ada.pending], ["draft", 2]);
 });
 
-await scenario("a write that was queued for days is kept if a restore loses it", async (swarm) => {
-  await direct(swarm).put("goal", "oak");
-  swarm.saveSnapshot();
-  let ada = await open(swarm);
-  await cut(swarm, ada);
-  const earlier = Date.now() - 3 * 86_400_000;
-  const clock = mock.method(Date, "now", () => earlier);
-  void ada.put("plan", "north");
-  clock.mock.restore();
-  await mend(swarm, ada);
-  await ada.close();
-  await swarm.restoreSnapshot();
-  ada = await open(swarm);
-  assert.match((await take(ada.events("refused"), 1))[0].text, /a restore has undone/);
-});
+await scenario(
+  "a write that was queued for days is kept if a restore loses it",
+  async (swarm) => {
+    await direct(swarm).put("goal", "oak");
+    swarm.saveSnapshot();
+    let ada = await open(swarm);
+    await cut(swarm, ada);
+    const earlier = Date.now() - 3 * 86_400_000;
+    const clock = mock.method(Date, "now", () => earlier);
+    void ada.put("plan", "north");
+    clock.mock.restore();
+    await mend(swarm, ada);
+    await ada.close();
+    await swarm.restoreSnapshot();
+    ada = await open(swarm);
+    assert.match((await take(ada.events("refused"), 1))[0].text, /a restore has undone/);
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("the refusal of a write whose caller has given up is kept", async (swarm) => {
   const ada = await open(swarm);
@@ -427,7 +448,7 @@ await scenario(
 );
 
 // Every character is unique, so the stored text shows where each edit has landed.
-for (const seed of [1, 2, 3])
+for (const seed of byTier([1], [1, 2, 3]))
   await scenario(
     `a text keeps its edits through cuts and restarts (seed ${seed})`,
     async (swarm) => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PATIENCE, scenario, take, until } from "./fixture.mjs";
+import { OWN_COORDINATOR, PATIENCE, scenario, take, until } from "./fixture.mjs";
 
 const ROUND = { timeout: PATIENCE };
 
@@ -149,24 +149,28 @@ await scenario(
   },
 );
 
-await scenario("restored watches say which keys are gone", async (swarm) => {
-  const ada = await swarm.agent("ada");
-  const [changes, frames] = [ada.events("change"), ada.events("realtime")];
-  await ada.put("plan/a", 1);
-  await ada.subscribe({ pattern: "plan/*" });
-  await ada.realtimeSet("arena", "ball", 1);
-  await ada.realtimeWatch("arena");
-  await Promise.all([take(changes, 1), take(frames, 1)]);
-  swarm.server.kill("SIGTERM");
-  await swarm.exited;
-  await rejoin(swarm, ada, (other) => other.delete("plan/a"));
-  assert.equal((await take(changes, 1))[0].cleared, true);
-  assert.deepEqual((await take(frames, 1))[0].removed, ["ball"]);
-  await ada.put("plan/b", 2);
-  await ada.realtimeSet("arena", "puck", 1);
-  assert.equal((await take(changes, 1))[0].changes[0].key, "plan/b");
-  assert.equal((await take(frames, 1))[0].entities[0].key, "puck");
-});
+await scenario(
+  "restored watches say which keys are gone",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    const [changes, frames] = [ada.events("change"), ada.events("realtime")];
+    await ada.put("plan/a", 1);
+    await ada.subscribe({ pattern: "plan/*" });
+    await ada.realtimeSet("arena", "ball", 1);
+    await ada.realtimeWatch("arena");
+    await Promise.all([take(changes, 1), take(frames, 1)]);
+    swarm.coordinator.process.kill("SIGTERM");
+    await swarm.coordinator.exited;
+    await rejoin(swarm, ada, (other) => other.delete("plan/a"));
+    assert.equal((await take(changes, 1))[0].cleared, true);
+    assert.deepEqual((await take(frames, 1))[0].removed, ["ball"]);
+    await ada.put("plan/b", 2);
+    await ada.realtimeSet("arena", "puck", 1);
+    assert.equal((await take(changes, 1))[0].changes[0].key, "plan/b");
+    assert.equal((await take(frames, 1))[0].entities[0].key, "puck");
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("claims, area watches and ephemeral keys end with one event each", async (swarm) => {
   const ada = await swarm.agent("ada");

@@ -7,7 +7,7 @@ import { test } from "node:test";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { retry } from "../../bindings/typescript/dist/retry.js";
-import { PATIENCE, scenario, take, until, withProgram } from "./fixture.mjs";
+import { OWN_COORDINATOR, PATIENCE, scenario, take, until, withProgram } from "./fixture.mjs";
 
 const PROXY_ANSWERS = [
   [404, "<h1>Not Found</h1>"],
@@ -18,25 +18,28 @@ const PROXY_ANSWERS = [
   [302, ""],
 ];
 
-await scenario("an agent that is restarted after a crash keeps its name", (swarm) =>
-  withProgram(swarm, "1h", 'await ada.claim("plan", { ttl: "1h" })', async (child) => {
-    const client = swarm.client();
-    const streams = async () => (await fetch(`${swarm.directUrl}/metrics`)).text();
-    await until(async () => (await streams()).includes("waggle_http_streams 1"));
-    const second = await swarm.agent("ada");
-    assert.equal(second.id, "ada~2");
-    await second.close();
-    child.kill("SIGKILL");
-    await until(async () => (await streams()).includes("waggle_http_streams 0"));
-    const observer = await swarm.agent("ada", { observer: true });
-    assert.equal(observer.id, "ada~2");
-    await observer.close();
-    const restarted = await swarm.agent("ada");
-    assert.equal(restarted.id, "ada");
-    await client.messageSend("ada", "next job");
-    assert.equal((await restarted.messageReceive({ wait: PATIENCE })).messages.length, 1);
-    await client.claim("plan", { wait: PATIENCE });
-  }),
+await scenario(
+  "an agent that is restarted after a crash keeps its name",
+  (swarm) =>
+    withProgram(swarm, "1h", 'await ada.claim("plan", { ttl: "1h" })', async (child) => {
+      const client = swarm.client();
+      const streams = async () => (await fetch(`${swarm.directUrl}/metrics`)).text();
+      await until(async () => (await streams()).includes("waggle_http_streams 1"));
+      const second = await swarm.agent("ada");
+      assert.equal(second.id, "ada~2");
+      await second.close();
+      child.kill("SIGKILL");
+      await until(async () => (await streams()).includes("waggle_http_streams 0"));
+      const observer = await swarm.agent("ada", { observer: true });
+      assert.equal(observer.id, "ada~2");
+      await observer.close();
+      const restarted = await swarm.agent("ada");
+      assert.equal(restarted.id, "ada");
+      await client.messageSend("ada", "next job");
+      assert.equal((await restarted.messageReceive({ wait: PATIENCE })).messages.length, 1);
+      await client.claim("plan", { wait: PATIENCE });
+    }),
+  OWN_COORDINATOR,
 );
 
 await scenario("an agent with exactId waits for its name", async (swarm) => {
@@ -48,33 +51,41 @@ await scenario("an agent with exactId waits for its name", async (swarm) => {
   assert.equal((await second).id, "ada");
 });
 
-await scenario("an agent ends when its swarm is deleted", async (swarm) => {
-  const [ada, client] = [await swarm.agent("ada"), swarm.client()];
-  await ada.put("plan", "north");
-  await client.swarmDelete({ yes: true, force: true });
-  await until(() => swarm.errors.length > 0);
-  assert.match(swarm.errors.pop().message, /was deleted/);
-  await assert.rejects(ada.get("plan"), waggle.Stale);
-  await assert.rejects(client.listRecords(), waggle.NotFound);
-});
+await scenario(
+  "an agent ends when its swarm is deleted",
+  async (swarm) => {
+    const [ada, client] = [await swarm.agent("ada"), swarm.client()];
+    await ada.put("plan", "north");
+    await client.swarmDelete({ yes: true, force: true });
+    await until(() => swarm.errors.length > 0);
+    assert.match(swarm.errors.pop().message, /was deleted/);
+    await assert.rejects(ada.get("plan"), waggle.Stale);
+    await assert.rejects(client.listRecords(), waggle.NotFound);
+  },
+  OWN_COORDINATOR,
+);
 
-await scenario("an agent reports its lost writes after a restore to a deletion", async (swarm) => {
-  const [file, store] = [`${swarm.directory}/saved`, `${swarm.directory}/store`];
-  const client = swarm.client();
-  await client.put("plan", "north");
-  await client.swarmDelete({ yes: true, force: true });
-  swarm.run("snapshot", "save", file, "--store", store);
-  const ada = await swarm.agent("ada");
-  const losses = ada.events("writes_lost");
-  const { revision } = await ada.put("plan", "south");
-  await swarm.kill();
-  rmSync(store, { recursive: true });
-  swarm.run("snapshot", "restore", file, "--store", store);
-  await swarm.serve();
-  const [{ writes }] = await take(losses, 1);
-  assert.deepEqual([writes.length, writes[0].revision], [1, revision]);
-  assert.equal(await ada.get("plan"), undefined);
-});
+await scenario(
+  "an agent reports its lost writes after a restore to a deletion",
+  async (swarm) => {
+    const [file, store] = [`${swarm.directory}/saved`, swarm.coordinator.store];
+    const client = swarm.client();
+    await client.put("plan", "north");
+    await client.swarmDelete({ yes: true, force: true });
+    swarm.run("snapshot", "save", file, "--store", store);
+    const ada = await swarm.agent("ada");
+    const losses = ada.events("writes_lost");
+    const { revision } = await ada.put("plan", "south");
+    await swarm.kill();
+    rmSync(store, { recursive: true });
+    swarm.run("snapshot", "restore", file, "--store", store);
+    await swarm.serve();
+    const [{ writes }] = await take(losses, 1);
+    assert.deepEqual([writes.length, writes[0].revision], [1, revision]);
+    assert.equal(await ada.get("plan"), undefined);
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a wrong address is an error, and never an absent key", async (swarm) => {
   await swarm.client().put("plan", "north");

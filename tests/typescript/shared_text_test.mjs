@@ -2,13 +2,12 @@
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { join } from "node:path";
 import test from "node:test";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { editsBetween, moveIndex } from "../../bindings/typescript/dist/text_edits.js";
-import { scenario, seeded, until } from "./fixture.mjs";
+import { byTier, OWN_COORDINATOR, scenario, seeded, until } from "./fixture.mjs";
 
 function applied(text, edits) {
   for (const edit of edits)
@@ -50,7 +49,7 @@ await test("a caret between two distant edits keeps its place", () => {
 });
 
 // Every character is unique, so the stored text shows where each edit has landed.
-for (const seed of [1, 2, 3])
+for (const seed of byTier([1, 2], [1, 2, 3]))
   await scenario(`three typists keep every edit in its place (seed ${seed})`, async (swarm) => {
     const random = seeded(seed);
     const [expected, seen, texts, screens] = [new Set(), new Set(), [], ["", "", ""]];
@@ -112,19 +111,23 @@ await scenario("an edit whose answer is lost in a restart applies once", async (
   assert.equal(await swarm.client().get("notes"), "a 🐝 aaab");
 });
 
-await scenario("a text follows a store that has started anew", async (swarm) => {
-  const [text] = await open(swarm, "ada");
-  for (const letter of "old") await (text.insert(0, letter), text.saved());
-  await swarm.kill();
-  rmSync(join(swarm.directory, "store"), { recursive: true });
-  await swarm.serve();
-  await swarm.client().append("notes", { text: "new" });
-  await until(() => text.value === "new");
-  text.insert(3, "!");
-  await text.saved();
-  assert.equal(await swarm.client().get("notes"), "new!");
-  assert.match(String(swarm.errors.pop()), /writes_lost/);
-});
+await scenario(
+  "a text follows a store that has started anew",
+  async (swarm) => {
+    const [text] = await open(swarm, "ada");
+    for (const letter of "old") await (text.insert(0, letter), text.saved());
+    await swarm.kill();
+    rmSync(swarm.coordinator.store, { recursive: true });
+    await swarm.serve();
+    await swarm.client().append("notes", { text: "new" });
+    await until(() => text.value === "new");
+    text.insert(3, "!");
+    await text.saved();
+    assert.equal(await swarm.client().get("notes"), "new!");
+    assert.match(String(swarm.errors.pop()), /writes_lost/);
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a text opens again while its handle closes", async (swarm) => {
   const [text, ada] = await open(swarm, "ada");
@@ -268,30 +271,38 @@ await scenario("a refused replacement keeps the old text", async (swarm) => {
   assert.equal(await swarm.client().get("notes"), "hello bees");
 });
 
-await scenario("a full swarm is reported, and takes the edits once it has room", async (swarm) => {
-  swarm.config = '[limits]\nstate_bytes_max = "64KiB"\n';
-  await swarm.restart();
-  const [text, ada] = await open(swarm, "ada", {}, { timeout: "1s" });
-  const links = ada.events("link");
-  await swarm.client().put("padding", "x".repeat(100_000));
-  for (const letter of "abc") text.insert(text.value.length, letter);
-  for await (const link of links) if (link.writes_delayed) break;
-  await sleep(1_500); // longer than the timeout
-  await swarm.client().delete("padding");
-  await text.saved();
-  assert.equal(await swarm.client().get("notes"), "abc");
-});
+await scenario(
+  "a full swarm is reported, and takes the edits once it has room",
+  async (swarm) => {
+    swarm.coordinator.config = '[limits]\nstate_bytes_max = "64KiB"\n';
+    await swarm.restart();
+    const [text, ada] = await open(swarm, "ada", {}, { timeout: "1s" });
+    const links = ada.events("link");
+    await swarm.client().put("padding", "x".repeat(100_000));
+    for (const letter of "abc") text.insert(text.value.length, letter);
+    for await (const link of links) if (link.writes_delayed) break;
+    await sleep(1_500); // longer than the timeout
+    await swarm.client().delete("padding");
+    await text.saved();
+    assert.equal(await swarm.client().get("notes"), "abc");
+  },
+  OWN_COORDINATOR,
+);
 
-await scenario("a follower gets the edits of a text, and not the text", async (swarm) => {
-  const [writer, text] = [swarm.client(), "🐝 buzz ".repeat(10_000)];
-  await writer.append("notes", { text });
-  const { cursor } = await writer.getRecord("notes");
-  await writer.erase("notes", 2, { count: 5 });
-  await writer.insert("notes", 1, { text: "🌻" });
-  const { body } = await fetch(`${swarm.url}/v1/events?edits=true&since=${cursor}`);
-  let events = "";
-  for await (const part of body.pipeThrough(new TextDecoderStream()))
-    if ((events += part).includes('"consistent"')) break;
-  const { edits, value } = JSON.parse(/^data: (.*"edits".*)$/m.exec(events)[1]);
-  assert.deepEqual([edits, value], [[1, "🌻", 1, -5, 69_993], undefined]);
-});
+await scenario(
+  "a follower gets the edits of a text, and not the text",
+  async (swarm) => {
+    const [writer, text] = [swarm.client(), "🐝 buzz ".repeat(10_000)];
+    await writer.append("notes", { text });
+    const { cursor } = await writer.getRecord("notes");
+    await writer.erase("notes", 2, { count: 5 });
+    await writer.insert("notes", 1, { text: "🌻" });
+    const { body } = await fetch(`${swarm.url}/v1/events?edits=true&since=${cursor}`);
+    let events = "";
+    for await (const part of body.pipeThrough(new TextDecoderStream()))
+      if ((events += part).includes('"consistent"')) break;
+    const { edits, value } = JSON.parse(/^data: (.*"edits".*)$/m.exec(events)[1]);
+    assert.deepEqual([edits, value], [[1, "🌻", 1, -5, 69_993], undefined]);
+  },
+  OWN_COORDINATOR,
+);

@@ -135,7 +135,7 @@ describe("on a slow link", { concurrency: true }, () => {
   slowScenario("the default timeout ends a transfer that has stopped", async (given) => {
     const written = given.swarm.client(given.slow).put("large", LARGE);
     await until(() => given.link.up.bytes > RATE);
-    given.swarm.server.kill("SIGSTOP");
+    given.swarm.coordinator.process.kill("SIGSTOP");
     await assert.rejects(written, waggle.Timeout);
   });
 });

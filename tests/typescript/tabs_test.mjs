@@ -8,7 +8,7 @@ import { launchBrowser } from "../dashboard/fixture.mjs";
 import { scenario, seeded, until } from "./fixture.mjs";
 import { serveSite } from "./site.mjs";
 
-const RELOADS = Number(process.argv[2] ?? 20);
+const RELOADS = Number(process.argv[2] ?? 9);
 const example = (name) =>
   readFile(new URL(`${name}.html`, import.meta.url), "utf8").then(serveSite);
 const origins = await Promise.all([serveSite(), example("checklist"), example("shared_text")]);

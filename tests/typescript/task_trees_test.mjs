@@ -5,7 +5,7 @@ import { execFile, execFileSync } from "node:child_process";
 import { promisify } from "node:util";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PATIENCE, scenario, until } from "./fixture.mjs";
+import { OWN_COORDINATOR, PATIENCE, scenario, until } from "./fixture.mjs";
 
 await scenario("a retry skips its steps, and gets the same children", async (swarm) => {
   const ada = await swarm.agent("ada");
@@ -90,7 +90,7 @@ await scenario("replaced work writes only where it says so", async (swarm) => {
     await waggle.unfenced(() => ada.put("log", 1));
     const library = import.meta.resolve("../../bindings/typescript/dist/index.js");
     const script = `const { Client, unfenced } = await import("${library}");
-      const client = new Client({ url: "${swarm.directUrl}" });
+      const client = new Client(${swarm.optionsText()});
       console.log(await client.put("k", 1).catch((error) => error.reason));
       await unfenced(() => client.put("log", 2));`;
     const child = await promisify(execFile)(process.execPath, ["-e", script]);
@@ -102,12 +102,16 @@ await scenario("replaced work writes only where it says so", async (swarm) => {
   await ada.put("after", 1);
 });
 
-await scenario("an attempt that a restore has undone cannot write", async (swarm) => {
-  const client = swarm.client();
-  await client.taskAdd("plan");
-  swarm.saveSnapshot();
-  const { fence: attempt } = await client.taskClaim();
-  await client.put("k", 1, { attempt });
-  await swarm.restoreSnapshot();
-  await assert.rejects(client.put("k", 2, { attempt }), { reason: "stale_token" });
-});
+await scenario(
+  "an attempt that a restore has undone cannot write",
+  async (swarm) => {
+    const client = swarm.client();
+    await client.taskAdd("plan");
+    swarm.saveSnapshot();
+    const { fence: attempt } = await client.taskClaim();
+    await client.put("k", 1, { attempt });
+    await swarm.restoreSnapshot();
+    await assert.rejects(client.put("k", 2, { attempt }), { reason: "stale_token" });
+  },
+  OWN_COORDINATOR,
+);

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { runPool } from "../../bindings/typescript/dist/worker_pool.js";
-import { aborted, PATIENCE, scenario, until } from "./fixture.mjs";
+import { aborted, OWN_COORDINATOR, PATIENCE, scenario, until } from "./fixture.mjs";
 
 const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
 
@@ -101,14 +101,18 @@ await scenario(
   },
 );
 
-await scenario("a worker stays in its swarm if the server's default changes", async (swarm) => {
-  const ada = await swarm.agent("ada");
-  await ada.taskAdd("ask");
-  swarm.flags.push("--swarm", "other");
-  await swarm.restart();
-  assert.deepEqual(await ada.work(() => 1, { count: 1, wait: PATIENCE }), { done: 1 });
-  assert.equal(ada.swarm, "default");
-});
+await scenario(
+  "a worker stays in its swarm if the server's default changes",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    await ada.taskAdd("ask");
+    swarm.coordinator.flags.push("--swarm", "other");
+    await swarm.restart();
+    assert.deepEqual(await ada.work(() => 1, { count: 1, wait: PATIENCE }), { done: 1 });
+    assert.equal(ada.swarm, "default");
+  },
+  OWN_COORDINATOR,
+);
 
 await scenario("a draining worker is listed as such", async (swarm) => {
   const ada = await swarm.agent("ada");
@@ -301,7 +305,7 @@ await scenario("an aborted wait for a task does not keep Node alive", async (swa
   await swarm.client().put("exists", true);
   const script = `
     import { Client } from "${PACKAGE}";
-    const waiting = new Client({ url: "${swarm.directUrl}" })
+    const waiting = new Client(${swarm.optionsText()})
       .taskClaim({ wait: "1h", signal: AbortSignal.timeout(1000) });
     console.log(await waiting.catch((error) => error.name));`;
   const run = promisify(execFile);
