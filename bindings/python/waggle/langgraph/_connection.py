@@ -1,10 +1,11 @@
 """Reads and writes at the coordinator, without a replica or an outbox."""
 
+import asyncio
 import contextlib
 import json
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, TypedDict
+from typing import Any, Self, TypedDict
 
 from .._agent_base import AgentBase, Path, connection_options
 from .._extension import _native
@@ -33,6 +34,22 @@ class ConnectionOptions(TypedDict, total=False):
     coordinator_key: Path | None
     group_keys: Sequence[Path] | None
     prefix: str
+
+
+class Closing:
+    close: Callable[[], None]
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await asyncio.to_thread(self.close)
 
 
 class Connection(Operations[Reply]):

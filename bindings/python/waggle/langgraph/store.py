@@ -5,11 +5,13 @@ import contextlib
 import heapq
 import json
 import logging
+import math
+import operator
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import groupby, islice
-from typing import Any, Self, Unpack
+from typing import Any, Unpack
 
 from langgraph.store.base import (BaseStore, GetOp, IndexConfig, Item, ListNamespacesOp, Op, PutOp,
                                   Result, SearchItem, SearchOp, TTLConfig, ensure_embeddings,
@@ -18,9 +20,8 @@ from langgraph.store.base import (BaseStore, GetOp, IndexConfig, Item, ListNames
 from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable, WaggleError
 from ..values import Reply, to_json
 from . import _keys
-from ._connection import (GROUP_BYTES, GROUP_KEYS, Connection, ConnectionOptions, Coordinator,
-                          despite_conflicts, stored_value, version_of)
-from ._matching import cosine_similarity, matches_filter, matches_path
+from ._connection import (GROUP_BYTES, GROUP_KEYS, Closing, Connection, ConnectionOptions,
+                          Coordinator, despite_conflicts, stored_value, version_of)
 
 log = logging.getLogger("waggle")
 
@@ -30,6 +31,7 @@ _ATTACHED_LENGTH_MAX = 1024  # a longer item is detached
 _ITEM_BYTES_MAX = 1_048_000  # also sealed, it stays within 1 MiB; above that, a read gives a stub
 _REFRESH_PAUSE_SECONDS = 30
 _NOT_RENEWED = "the time to live of '%s' was not renewed: %s"
+_ORDERINGS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": operator.le}
 
 _Vectors = dict[str, list[float]]  # by text
 
@@ -54,7 +56,7 @@ class _Put:
         return _put_arguments(stored, text, self._minutes)
 
 
-class WaggleStore(BaseStore):
+class WaggleStore(BaseStore, Closing):
     """Keeps long-term memories in a swarm. Thread-safe, for blocking and asyncio graphs alike."""
 
     supports_ttl = True
@@ -70,18 +72,6 @@ class WaggleStore(BaseStore):
 
     def close(self) -> None:
         self._connection.close()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.close()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
-        self.close()
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         """As in LangGraph's own stores, the reads of a batch do not see its writes."""
@@ -205,8 +195,8 @@ class WaggleStore(BaseStore):
             for stored in self._connection.scan(self._folder(op.namespace_prefix) + _ITEMS):
                 item = _parse(stored)
                 if (item["namespace"][:len(op.namespace_prefix)] == list(op.namespace_prefix)
-                        and matches_filter(item["value"], op.filter or {})):
-                    scores = (cosine_similarity(query, one) for one in item["vectors"] if query)
+                        and _matches_filter(item["value"], op.filter or {})):
+                    scores = (_cosine_similarity(query, one) for one in item["vectors"] if query)
                     yield max(scores, default=None), stored, item
 
         best = heapq.nsmallest(op.offset + op.limit, candidates(), key=lambda one: (
@@ -228,7 +218,7 @@ class WaggleStore(BaseStore):
                      if stored["exists"])
             for stored in islice(items, 1):
                 namespace = tuple(_parse(stored)["namespace"])
-                if all(matches_path(namespace, one.match_type, one.path) for one in conditions):
+                if all(_matches_path(namespace, one.match_type, one.path) for one in conditions):
                     namespaces.add(namespace[:op.max_depth])
         return sorted(namespaces)[op.offset:op.offset + op.limit]
 
@@ -277,3 +267,50 @@ def _by_text(texts: Sequence[str], vectors: Sequence[list[float]]) -> _Vectors:
     if len(texts) != len(vectors):
         raise Rejected(f"the model returned {len(vectors)} embeddings for {len(texts)} texts")
     return dict(zip(texts, vectors))
+
+
+def _matches_filter(value: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
+    return all(_matches(value.get(name), one) for name, one in wanted.items())
+
+
+def _matches_path(namespace: Sequence[str], match_type: str, path: Sequence[str]) -> bool:
+    if match_type not in ("prefix", "suffix"):
+        raise Rejected(f"unknown match type {match_type!r}; use 'prefix' or 'suffix'")
+    if len(namespace) < len(path):
+        return False
+    part = namespace if match_type == "prefix" else namespace[len(namespace) - len(path):]
+    return all(wanted in ("*", label) for wanted, label in zip(path, part))
+
+
+def _cosine_similarity(a: Sequence[float], b: Sequence[float]) -> float:
+    if len(a) != len(b):
+        raise Rejected(f"the query's embedding has {len(a)} dimensions, but a stored one has "
+                       f"{len(b)}; put the items again after changing the model")
+    norms = math.hypot(*a) * math.hypot(*b)
+    return float(sum(map(operator.mul, a, b)) / norms) if norms else 0.0
+
+
+def _matches(value: Any, wanted: Any) -> bool:
+    if isinstance(wanted, Mapping):
+        if any(str(name).startswith("$") for name in wanted):
+            return all(_compare(value, name, operand) for name, operand in wanted.items())
+        return isinstance(value, Mapping) and _matches_filter(value, wanted)
+    if isinstance(wanted, (list, tuple)):
+        return (isinstance(value, list) and len(value) == len(wanted)
+                and all(map(_matches, value, wanted)))
+    return bool(value == wanted)
+
+
+def _compare(value: Any, name: str, operand: Any) -> bool:
+    if name in ("$eq", "$ne"):
+        return bool(value == operand) == (name == "$eq")
+    if name not in _ORDERINGS:
+        raise Rejected(f"unknown filter operator {name!r}; use $eq, $ne, {', '.join(_ORDERINGS)}")
+    try:
+        bound = float(operand)
+    except (TypeError, ValueError):
+        raise Rejected(f"{name} needs a number, not {operand!r}") from None
+    try:
+        return bool(_ORDERINGS[name](float(value), bound))
+    except (TypeError, ValueError):  # an item without a number there does not match
+        return False
