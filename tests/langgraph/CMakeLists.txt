@@ -20,10 +20,12 @@ if(TARGET waggle_python)
   set(launcher "${CMAKE_CURRENT_SOURCE_DIR}/with_langgraph.sh" "${PROJECT_BINARY_DIR}")
   set(tests "${PROJECT_SOURCE_DIR}/tests")
   set(imports "PYTHONPATH=${python_path}:${tests}/cluster:${tests}/integration:${tests}/releases")
-  foreach(name IN ITEMS equivalence failover releases saver store)
-    waggle_add_test(langgraph_python_${name} ENVIRONMENT "${imports}"
-      COMMAND ${launcher} "${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py")
-  endforeach()
+  # One interpreter runs them all, because importing LangGraph costs more than most of the tests.
+  waggle_add_test(langgraph_python_saver ENVIRONMENT "${imports}"
+    COMMAND ${launcher} -m unittest --verbose equivalence_test.py failover_test.py releases_test.py
+      runs_test.py saver_test.py store_test.py)
+  set_tests_properties(langgraph_python_saver PROPERTIES
+    WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   waggle_add_test(langgraph_python_release_generator LABEL long ENVIRONMENT "${imports}"
     COMMAND ${launcher} "${tests}/releases/generate.py" trial --folder "${CMAKE_CURRENT_BINARY_DIR}")
   waggle_add_test(langgraph_python_demo LABEL long COMMAND ${launcher}

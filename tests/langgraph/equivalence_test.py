@@ -7,7 +7,8 @@ import random
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.store.memory import InMemoryStore
 
-from program import PATIENCE, Case, by_tier, main
+from program import by_tier, main
+from swarm_case import SwarmCase
 from waggle.langgraph import WaggleSaver, WaggleStore
 
 SEEDS = range(int(os.getenv("WAGGLE_SEED", 1)), int(os.getenv("WAGGLE_SEEDS", by_tier(1, 4))) + 1)
@@ -128,14 +129,9 @@ def contents(item):
     return item and (item.namespace, item.key, item.value)
 
 
-class EquivalenceTest(Case):
-    def setUp(self):
-        super().setUp()
-        self.serve()
-
+class EquivalenceTest(SwarmCase):
     def opened(self, kind, seed, **options):
-        return self.enterContext(kind(self.endpoint, swarm=f"seed-{seed % 32}", timeout=PATIENCE,
-                                      prefix=f"seed-{seed}", **options))
+        return self.open(kind, prefix=f"seed-{seed}", **options)
 
     def test_the_saver_equals_the_in_memory_saver(self):
         weights = {"put": 30, "put_writes": 20, "get_tuple": 25, "list": 12, "delete_thread": 1,
@@ -147,8 +143,7 @@ class EquivalenceTest(Case):
                 for name in rng.choices([*weights], [*weights.values()], k=250):
                     getattr(calls, name)()
                 calls.savers[0].prune(calls.threads, strategy="delete")
-                self.assertEqual(self.out("state", "ls", f"seed-{seed}/*", "--swarm",
-                                          f"seed-{seed % 32}"), "")
+                self.assertEqual(self.keys(f"seed-{seed}/*"), [])
                 for saver in calls.savers:
                     saver.close()
 

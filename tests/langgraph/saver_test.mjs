@@ -7,19 +7,20 @@ import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import test, { mock } from "node:test";
+import test, { after, mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { AIMessage } from "@langchain/core/messages";
 import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
 import { Command } from "@langchain/langgraph";
-import { BaseCheckpointSaver } from "@langchain/langgraph-checkpoint";
-import { Conflict, Denied, NotFound, Unavailable } from "waggle-swarm";
+import { BaseCheckpointSaver, InMemoryCache, MemorySaver } from "@langchain/langgraph-checkpoint";
+import { Conflict, Denied, NotFound, Overloaded, Unavailable } from "waggle-swarm";
 import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
 
 import { Server } from "./server.mjs";
 
 const CONFIG = { configurable: { thread_id: "t", checkpoint_ns: "" } };
+const TURN = "langgraph/thread/t/turn";
 const PATIENCE = 60_000;
 const State = Annotation.Root({
   messages: Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }),
@@ -58,24 +59,49 @@ function dyingAfter(saver, commits) {
   return saver;
 }
 
-function scenario(name, body, start = (server) => server.start()) {
+/** Turns keep runs apart, so this saver's runs get none, as in a swarm with too many claims. */
+function withoutTurns(saver) {
+  saver.holds.client.claim = () => Promise.reject(new Overloaded("too many claims"));
+  return saver;
+}
+
+/** Changes the options of each claim of a turn. */
+function withTurns(saver, changes) {
+  const { client } = saver.holds;
+  const claim = client.claim.bind(client);
+  client.claim = (key, options) => claim(key, { ...options, ...(key === TURN && changes) });
+  return saver;
+}
+
+const shared = await new Server().start();
+after(() => shared.close());
+let swarms = 0;
+
+/** Each has its own swarm, or with `start` its own server. */
+function scenario(name, body, start) {
   test(name, { timeout: 4 * PATIENCE }, async (context) => {
-    const [server, savers] = [new Server(), []];
+    const [server, swarm] = start ? [new Server(), "default"] : [shared, `test-${swarms++}`];
+    const savers = [];
     context.after(() =>
-      Promise.all(savers.map((one) => one.close())).finally(() => server.close()),
+      Promise.all(savers.map((one) => one.close())).finally(() => start && server.close()),
     );
-    await start(server);
+    await start?.(server);
     const open = (options) => {
-      savers.push(new WaggleSaver({ url: server.url, timeout: PATIENCE, ...options }));
+      savers.push(new WaggleSaver({ url: server.url, swarm, timeout: PATIENCE, ...options }));
       return savers.at(-1);
     };
-    const run = (...args) => server.run(...args, "--coordinator", server.endpoint);
+    const run = (...args) =>
+      server.run(...args, "--coordinator", server.endpoint, "--swarm", swarm);
     const keys = (glob = "langgraph/*") => run("state", "ls", glob).split("\n").filter(Boolean);
-    await body({ open, run, keys, server });
+    const stateBytes = () =>
+      JSON.parse(run("status", "--json")).swarms.find((one) => one.swarm === swarm).state_bytes;
+    await body({ open, run, keys, stateBytes, server });
   });
 }
 
-scenario("sixty tool calls of 20 kB take under 5 MiB", async ({ open, run }) => {
+const alone = (server) => server.start();
+
+scenario("sixty tool calls of 20 kB take under 5 MiB", async ({ open, stateBytes }) => {
   const tool = ({ messages }) => ({
     messages: [new AIMessage(Buffer.from(noise(messages.length, 10_000)).toString("hex"))],
   });
@@ -91,7 +117,7 @@ scenario("sixty tool calls of 20 kB take under 5 MiB", async ({ open, run }) => 
   for await (const { value, base64 = "" } of open().connection.scan("*"))
     stored += value?.length ?? Buffer.byteLength(base64, "base64");
   assert(stored < 5 * 2 ** 20);
-  assert(JSON.parse(run("status", "--json")).swarms[0].state_bytes < 2 ** 19);
+  assert(stateBytes() < 2 ** 19);
   const { messages } = (await graph().getState(CONFIG)).values;
   const contents = (all) => all.map((message) => message.content ?? message);
   assert.deepEqual(contents(messages), contents(result.messages));
@@ -126,8 +152,112 @@ scenario("ids are any text, and are listed newest first", async ({ open }) => {
   assert.deepEqual(await listed(saver, { configurable: { thread_id: "t" } }), ids.reverse());
 });
 
-scenario("of runs that start from one checkpoint, one succeeds", async ({ open }) => {
-  const [savers, kept] = [[open(), open()], []];
+/** Calls `meanwhile` while a run has saved its input, and waits for its model. */
+async function duringRun(saver, meanwhile, config = CONFIG) {
+  const [thinking, answer] = [Promise.withResolvers(), Promise.withResolvers()];
+  const graph = new StateGraph(State)
+    .addNode("quick", () => ({ messages: [] }))
+    .addNode("model", () => (thinking.resolve(), answer.promise))
+    .addEdge(START, "quick")
+    .addEdge(START, "model")
+    .compile({ checkpointer: saver });
+  const run = graph.invoke({ messages: ["first"] }, { ...config, durability: "sync" });
+  await Promise.race([thinking.promise, run]);
+  // LangGraph removes one of its listeners when the first task of a step ends.
+  while ((await saver.getTuple(CONFIG)).pendingWrites.length === 0) await sleep(5);
+  await meanwhile().finally(() => answer.resolve({ messages: ["answer"] }));
+  await run;
+}
+
+scenario("a writer that is refused leaves nothing, and spares the run", async ({ open }) => {
+  const [saver, words] = [withTurns(open(), { wait: 50 }), { messages: ["second"] }];
+  const graph = oneStep(saver);
+  await duringRun(open(), async () => {
+    const { config } = await graph.getState(CONFIG);
+    for (const write of [
+      () => graph.invoke(words, CONFIG),
+      () => graph.invoke(words, config),
+      () => graph.updateState(CONFIG, words),
+      () => saver.prune("t"),
+      () => saver.hold("t", assert.fail),
+    ])
+      await assert.rejects(write, { name: "Conflict", message: /nothing was saved/ });
+  });
+  const { messages } = await oneStep(open()).invoke(words, CONFIG);
+  assert.deepEqual(messages, ["first", "answer", "second"]);
+});
+
+scenario("runs that start together take turns", async ({ open }) => {
+  const savers = [open(), open()].map((saver) => withTurns(saver, { wait: PATIENCE }));
+  const say = (durability, at) =>
+    oneStep(savers[at % 2], State, () => sleep(5, { messages: ["ok"] })).invoke(
+      { messages: [at] },
+      { ...CONFIG, durability },
+    );
+  await Promise.all(["sync", "async", "exit", "async"].map(say));
+  const { messages } = (await oneStep(open()).getState(CONFIG)).values;
+  assert.deepEqual(messages.filter((_, at) => at % 2 === 0).sort(), [0, 1, 2, 3]);
+  assert.equal(messages.length, 8);
+});
+
+scenario("forks run side by side", async ({ open }) => {
+  const graph = oneStep(open());
+  await graph.invoke({ messages: ["root"] }, CONFIG);
+  const root = (await graph.getState(CONFIG)).config;
+  await duringRun(open(), () => graph.invoke({ messages: ["other"] }, root), root);
+  assert.deepEqual((await graph.getState(CONFIG)).values.messages, ["root", "first", "answer"]);
+});
+
+scenario("a turn ends however its run does", async ({ open }) => {
+  const [saver, stop] = [withTurns(open(), { ttl: "1h" }), new AbortController()];
+  const run = (node, options, input = { messages: [] }) =>
+    oneStep(saver, State, node).invoke(input, { ...CONFIG, ...options });
+  const cached = new StateGraph(State)
+    .addNode("node", () => ({}), { cachePolicy: { keyFunc: () => "same" } })
+    .addEdge(START, "node")
+    .compile({ checkpointer: saver, cache: new InMemoryCache() });
+  const never = () => new Promise(() => undefined);
+  for (const end of [
+    () => assert.rejects(run(undefined, {}, null), /no input/),
+    () => assert.rejects(run(assert.fail)),
+    () => assert.rejects(run(() => never(stop.abort()), { signal: stop.signal })),
+    () => run(() => interrupt("?")),
+    () => oneStep(saver).stream({ messages: [] }, CONFIG), // nobody reads it
+    () => cached.invoke({ messages: [] }, CONFIG),
+    () => cached.invoke({ messages: [] }, CONFIG), // its step has no task to run
+  ]) {
+    await end();
+    await saver.hold("t", () => undefined, { wait: PATIENCE });
+  }
+});
+
+scenario("a run that has lost its turn goes on unless it is overtaken", async ({ open }) => {
+  const saver = open();
+  const loseTurn = () => Promise.all([...saver.holds.held].map((turn) => turn.release()));
+  await duringRun(saver, loseTurn);
+  const overtake = () => loseTurn().then(() => oneStep(open()).invoke({ messages: [2] }, CONFIG));
+  await assert.rejects(duringRun(saver, overtake), { name: "Denied", message: /do not repeat/ });
+});
+
+scenario("replays and forks from a subgraph go as in memory", async ({ open }) => {
+  async function travel(saver) {
+    const ask = () => ({ messages: [interrupt("?")] });
+    const inner = new StateGraph(State).addSequence({ note: () => ({ messages: [0] }), ask });
+    const graph = oneStep(saver, State, inner.addEdge(START, "note").compile());
+    const config = { configurable: { thread_id: "t" } };
+    await graph.invoke({ messages: [] }, config);
+    const paused = (await graph.getState(config, { subgraphs: true })).tasks[0].state.config;
+    const results = [await graph.invoke(new Command({ resume: "first" }), config)];
+    results.push(await graph.invoke(null, paused));
+    results.push(await graph.invoke(null, await graph.updateState(paused, { messages: ["fork"] })));
+    results.push(await graph.invoke(new Command({ resume: "second" }), config));
+    return results.map((one) => [one.messages, "__interrupt__" in one]);
+  }
+  assert.deepEqual(await travel(open()), await travel(new MemorySaver()));
+});
+
+scenario("of runs without turns that start from one checkpoint, one succeeds", async ({ open }) => {
+  const [savers, kept] = [[open(), open()].map(withoutTurns), []];
   // On a new thread, and on one that exists.
   for (const turn of "ab") {
     const [words, barrier] = [[0, 1, 2, 3].map((n) => turn + n), new EventEmitter()];
@@ -148,7 +278,8 @@ scenario("of runs that start from one checkpoint, one succeeds", async ({ open }
 });
 
 scenario("a run fails if another overtakes it, unless both are forks", async ({ open }) => {
-  const [saver, other, outside] = [open(), oneStep(open()), AsyncResource.bind((work) => work())];
+  const [saver, other] = [withoutTurns(open()), oneStep(open())];
+  const outside = AsyncResource.bind((work) => work());
   const messages = async () => (await other.getState(CONFIG)).values.messages;
   function run(config, meanwhile, ending) {
     async function node() {
@@ -162,8 +293,7 @@ scenario("a run fails if another overtakes it, unless both are forks", async ({ 
     );
     return graph.invoke({ messages: ["a"] }, { ...config, durability: "sync" });
   }
-  const isExplained = (error) =>
-    error instanceof Conflict && /another run.*hold/.test(error.message);
+  const isExplained = { name: "Denied", message: /another run.*steps are saved/ };
 
   await other.invoke({ messages: ["root"] }, CONFIG);
   const root = (await other.getState(CONFIG)).config;
@@ -175,7 +305,7 @@ scenario("a run fails if another overtakes it, unless both are forks", async ({ 
   assert.deepEqual(await messages(), ["root", "a"]);
   await assert.rejects(run(CONFIG, root), isExplained);
   assert.deepEqual(await messages(), ["root", "b"]);
-  await assert.rejects(run(root, CONFIG), isExplained);
+  await assert.rejects(run(root, CONFIG), { name: "Conflict", message: /another run.*hold/ });
 });
 
 scenario("an update that a run has overtaken fails and can be repeated", async ({ open }) => {
@@ -544,16 +674,20 @@ scenario("a writer sends again the chunks that another has pruned", async ({ ope
   assert.deepEqual(await latest(open()), noise(1));
 });
 
-scenario("a writer sends again the chunks that a restore has lost", async (tools) => {
-  const { open, server } = tools;
-  const [saver, snapshot] = [open(), join(server.directory, "snapshot")];
-  await put(saver, "1", noise(1));
-  server.run("snapshot", "save", snapshot, "--store", server.data);
-  await put(saver, "2", noise(2));
-  await server.restore(snapshot);
-  await put(saver, "3", noise(2));
-  assert.deepEqual(await latest(open()), noise(2));
-});
+scenario(
+  "a writer sends again the chunks that a restore has lost",
+  async (tools) => {
+    const { open, server } = tools;
+    const [saver, snapshot] = [open(), join(server.directory, "snapshot")];
+    await put(saver, "1", noise(1));
+    server.run("snapshot", "save", snapshot, "--store", server.data);
+    await put(saver, "2", noise(2));
+    await server.restore(snapshot);
+    await put(saver, "3", noise(2));
+    assert.deepEqual(await latest(open()), noise(2));
+  },
+  alone,
+);
 
 scenario("pruning keeps the state of a delta channel", async ({ open }) => {
   const messages = new DeltaChannel((all, writes) => all.concat(...writes), {
@@ -623,10 +757,10 @@ scenario(
 
 scenario(
   "under a policy that merges, values stay in memory",
-  async ({ open, run }) => {
+  async ({ open, stateBytes }) => {
     await put(open(), "1", noise(1, 1_000_000));
     assert.deepEqual(await latest(open()), noise(1, 1_000_000));
-    assert(JSON.parse(run("status", "--json")).swarms[0].state_bytes > 1_000_000);
+    assert(stateBytes() > 1_000_000);
   },
   (server) => server.start('[[policy]]\nprefix = ""\nstrategy = "merge"\n'),
 );
@@ -685,12 +819,16 @@ scenario("a missing or changed key is named", async ({ open, run, keys }) => {
   }
 });
 
-scenario("an unreachable server is an error, and not an empty thread", async ({ open, server }) => {
-  await server.close();
-  const saver = open({ timeout: "300ms" });
-  await assert.rejects(latest(saver), Unavailable);
-  await assert.rejects(put(saver, "1", "lost"), Unavailable);
-});
+scenario(
+  "an unreachable server is an error, and not an empty thread",
+  async ({ open, server }) => {
+    await server.close();
+    const saver = open({ timeout: "300ms" });
+    await assert.rejects(latest(saver), Unavailable);
+    await assert.rejects(put(saver, "1", "lost"), Unavailable);
+  },
+  alone,
+);
 
 scenario("a proxy that stalls its connections fails no run", async ({ open, server }) => {
   const { hostname, port } = new URL(server.url);
@@ -701,7 +839,7 @@ scenario("a proxy that stalls its connections fails no run", async ({ open, serv
     near.pipe(far).pipe(near);
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
-  const saver = open({ url: `http://127.0.0.1:${proxy.address().port}`, timeout: "2s" });
+  const saver = open({ url: `http://127.0.0.1:${proxy.address().port}`, timeout: "5s" });
   const run = (thread_id) =>
     saver.hold(thread_id, () =>
       oneStep(saver).invoke({ messages: [1] }, { configurable: { thread_id } }),
@@ -717,8 +855,8 @@ scenario("a proxy that stalls its connections fails no run", async ({ open, serv
   }
 });
 
-scenario("CommonJS gets a saver too", async ({ open, server }) => {
+scenario("CommonJS gets a saver too", async ({ open }) => {
   const { WaggleSaver: Required } = createRequire(import.meta.url)("waggle-swarm/langgraph");
-  await put(new Required({ url: server.url }), "1", "required");
+  await put(new Required(open().holds.options), "1", "required");
   assert.equal(await latest(open()), "required");
 });

@@ -1,9 +1,11 @@
 """The Python saver under real graphs: holds, sizes, pruning and faults."""
 
 import asyncio
+import contextlib
 import contextvars
 import functools
 import importlib.util
+import io
 import itertools
 import operator
 import pathlib
@@ -23,22 +25,24 @@ from langgraph.graph import END, START, StateGraph
 from langgraph.types import Command, Send, interrupt
 
 import waggle
-from program import PATIENCE, Case, long_tier, main
+from program import PATIENCE, long_tier, main
 from proxy import NEAR, Proxy
+from swarm_case import SwarmCase
 from waggle.langgraph import DamagedCheckpoint, WaggleSaver
 from waggle.values import value_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CONFIG = {"configurable": {"thread_id": "t", "checkpoint_ns": ""}}
 PAUSED_OWNER = """
-import sys, waggle, saver_test
+import sys, waggle
 from waggle.langgraph import WaggleSaver
-saver = WaggleSaver(sys.argv[1])
+saver = WaggleSaver(sys.argv[1], swarm=sys.argv[2])
 try:
     with saver.hold("t", ttl=4):
         print("holding", flush=True)
         input()
-        saver_test.put(saver, "9", "late")
+        saver.put({"configurable": {"thread_id": "t"}},
+                  {"id": "9", "channel_values": {}, "channel_versions": {}}, {}, {})
 except waggle.Denied as error:
     print(error)
 """
@@ -89,30 +93,25 @@ def stalling_after(saver, requests, meanwhile):
     """Runs `meanwhile` between two requests, as if the saver's process were paused there."""
     call, counter = saver._connection._call, itertools.count()
 
-    def stalled(*arguments):
-        if next(counter) == requests:
+    def stalled(op, *arguments):
+        if not op.startswith("claim") and next(counter) == requests:  # those are in the background
             meanwhile()
-        return call(*arguments)
+        return call(op, *arguments)
 
     return mock.patch.object(saver._connection, "_call", stalled)
 
 
-class SaverCase(Case):
-    config = ""
-
+class SaverCase(SwarmCase):
     def setUp(self):
         super().setUp()
-        self.server = self.serve(config=self.config)
         self.saver = self.opened()
 
     def opened(self, **options):
-        return self.enterContext(WaggleSaver(self.endpoint, **{"timeout": PATIENCE, **options}))
+        return self.open(WaggleSaver, **options)
 
-    def keys(self, glob="langgraph/*"):
-        return self.out("state", "ls", glob).split()
-
-    def state_bytes(self):
-        return self.json("status")["swarms"][0]["state_bytes"]
+    def serve_alone(self, config=""):
+        self.server = self.serve(config=config)
+        self.saver = self.opened()
 
     def stored_bytes(self):
         """Of all chunks and records, whether they are detached or not."""
@@ -124,9 +123,11 @@ class GraphTest(SaverCase):
     def test_the_manual_prints_what_its_comments_say(self):
         page = (ROOT / "docs/clients/langgraph.md").read_text()
         code = "".join(re.findall(r"^```python\n(.*?)^```", page, re.M | re.S))
-        with mock.patch.dict("os.environ", WAGGLE_COORDINATOR=self.endpoint):
-            printed = subprocess.check_output([sys.executable, "-c", code], text=True)
-        self.assertEqual(printed.splitlines(), re.findall(r"print\(.*  # (.*)", code))
+        with (mock.patch.dict("os.environ", WAGGLE_COORDINATOR=self.endpoint,
+                              WAGGLE_SWARM=self.swarm),
+              contextlib.redirect_stdout(io.StringIO()) as printed):
+            exec(code, {})
+        self.assertEqual(printed.getvalue().splitlines(), re.findall(r"print\(.*  # (.*)", code))
 
     def test_sixty_tool_calls_of_20_kb_take_under_5_mib(self):
         def tool(state):
@@ -240,7 +241,14 @@ class GraphTest(SaverCase):
             self.assertRaises(waggle.Rejected, self.saver.get_next_version, version, None)
 
 
-class ConcurrentRunsTest(SaverCase):
+class OvertakingTest(SaverCase):
+    """Turns keep runs apart, so these runs get none, as in a swarm with too many claims."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.enterContext(mock.patch("waggle.langgraph._holds.Turn._take",
+                                     side_effect=waggle.Overloaded("too many claims")))
+
     def say(self, word: object, config: Any = CONFIG) -> None:
         """Repeats its run if the background saves of another overtake it."""
         try:
@@ -273,8 +281,9 @@ class ConcurrentRunsTest(SaverCase):
             kept += [word for word, run in zip(words, runs) if not run.exception()]
             self.assertEqual(self.messages(), kept)
 
-    def test_a_run_that_another_has_overtaken_fails_and_can_be_repeated(self) -> None:
+    def test_a_run_that_another_has_overtaken_fails_and_says_what_it_has_saved(self) -> None:
         def node(state: State) -> State:
+            self.until(lambda: durability == "exit" or self.saver.get(CONFIG), "the first save")
             self.elsewhere(self.say, "second")
             return {"messages": [interrupt("?") if ending == "interrupt" else "lost"]}
 
@@ -282,7 +291,9 @@ class ConcurrentRunsTest(SaverCase):
                                                     ("end", "interrupt", "subgraph")):
             graph = one_step(self.saver, one_step(None, node) if ending == "subgraph" else node)
             self.saver.delete_thread("t")
-            with self.assertRaisesRegex(waggle.Conflict, "another run.*hold"):
+            with (self.assertRaisesRegex(waggle.Conflict, "another run.*hold")
+                  if durability == "exit"
+                  else self.assertRaisesRegex(waggle.Denied, "another run.*steps are saved")):
                 graph.invoke({"messages": []}, CONFIG, durability=durability)
             asyncio.run(one_step(self.saver).ainvoke({"messages": ["again"]}, CONFIG))
             self.assertEqual(self.messages(), ["second", "again"])
@@ -297,7 +308,7 @@ class ConcurrentRunsTest(SaverCase):
         self.say("left behind")
         self.assertEqual(run(root, root), ["root", "a"])
         self.assertEqual(self.messages(), ["root", "a"])
-        self.assertRaises(waggle.Conflict, run, CONFIG, root)
+        self.assertRaises(waggle.Denied, run, CONFIG, root)
         self.assertEqual(self.messages(), ["root", "b"])
         self.assertRaises(waggle.Conflict, run, root, CONFIG)
 
@@ -367,7 +378,7 @@ class ConcurrentRunsTest(SaverCase):
         def with_asyncio(steps: Any) -> Any:
             return asyncio.run(graph.abulk_update_state(CONFIG, steps))
 
-        graph = one_step(self.enterContext(Overtaken(self.endpoint, timeout=PATIENCE)))
+        graph = one_step(self.open(Overtaken))
         first, second = ([({"messages": [word]}, "node", None)] for word in "12")
         for update in blocking, with_asyncio:
             self.saver.delete_thread("t")
@@ -483,6 +494,7 @@ class HoldTest(SaverCase):
         put(other, "2", "theirs")
 
     def test_savers_with_one_key_exclude_each_other(self):
+        self.swarm = "default"
         self.issue_keys("ada")
         self.serve("--memory", "--key", "hive.key")
         keys = {"key": self.directory / "ada.key",
@@ -500,7 +512,7 @@ class HoldTest(SaverCase):
 
     def test_a_paused_owner_loses_the_thread_and_its_late_checkpoint(self):
         owner = self.enterContext(subprocess.Popen(
-            [sys.executable, "-c", PAUSED_OWNER, self.endpoint], cwd=pathlib.Path(__file__).parent,
+            [sys.executable, "-c", PAUSED_OWNER, self.endpoint, self.swarm],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         self.addCleanup(owner.kill)
         self.assertEqual(owner.stdout.readline(), "holding\n")
@@ -529,6 +541,7 @@ class HoldTest(SaverCase):
         self.assertEqual(self.saver._cache._threads, {})
 
     def test_a_hold_outlasts_an_outage_longer_than_its_ttl(self):
+        self.serve_alone()
         with self.saver.hold("t", ttl=4) as held:
             self.server.signal(signal.SIGKILL)
             self.server.wait()
@@ -623,14 +636,14 @@ class EndOfHoldTest(SaverCase):
         self.assertRaises(waggle.Denied, list, stream)
 
     def test_the_block_reports_a_run_that_missed_the_turn_of_an_open_stream(self):
-        with self.assertRaisesRegex(waggle.Conflict, "earlier stream"), self.saver.hold(CONFIG):
+        with self.assertRaisesRegex(waggle.Conflict, "another run"), self.saver.hold(CONFIG):
             stream = self.graph.stream({"messages": []}, CONFIG, durability="exit")
             next(stream)
             self.graph.invoke({"messages": []}, CONFIG)
 
     def test_an_open_stream_of_an_unknown_langgraph_is_a_warning(self):
         loops = "waggle.langgraph._loops."
-        for change in (mock.patch(loops + "Loops.add_caller"),
+        for change in (mock.patch(loops + "Loops.add"),
                        mock.patch(loops + "attrgetter", side_effect=AttributeError)):
             self.saver.delete_thread("t")
             with change, self.assertLogs("waggle", "WARNING"), self.saver.hold(CONFIG):
@@ -992,9 +1005,8 @@ class CleanUpTest(SaverCase):
 
 
 class MergingPolicyTest(SaverCase):
-    config = '[[policy]]\nprefix = ""\nstrategy = "merge"\n'
-
     def test_values_stay_in_memory(self):
+        self.serve_alone('[[policy]]\nprefix = ""\nstrategy = "merge"\n')
         config = {"configurable": {"thread_id": "t" * 500}}
         put(self.saver, "1" * 500, noise(1, 1_000_000), config=config)
         self.assertEqual(self.saver.get(config)["channel_values"]["c"], noise(1, 1_000_000))
@@ -1002,9 +1014,8 @@ class MergingPolicyTest(SaverCase):
 
 
 class FaultTest(SaverCase):
-    config = '[limits]\nstate_bytes_max = "2MiB"\ndetached_bytes_max = "2MiB"\n'
-
     def test_a_full_swarm_refuses_a_checkpoint_whole_and_still_frees_threads(self):
+        self.serve_alone('[limits]\nstate_bytes_max = "2MiB"\ndetached_bytes_max = "2MiB"\n')
         filler = self.directory / "filler"
         for free in (self.saver.prune, self.saver.delete_thread):
             put(self.saver, "0", noise(0))
@@ -1084,6 +1095,7 @@ class FaultTest(SaverCase):
             client.put(key, text)
 
     def test_a_writer_sends_again_the_chunks_that_a_restore_has_lost(self):
+        self.serve_alone()
         snapshot, restored = self.directory / "snapshot", self.directory / "restored"
         put(self.saver, "1", noise(1))
         self.out("snapshot", "save", snapshot, "--store", self.directory / "coordinator",
@@ -1115,7 +1127,7 @@ class FaultTest(SaverCase):
         port = int(self.endpoint.rpartition(":")[2])
         proxy = Proxy(NEAR, "127.0.0.1", [port])
         self.addCleanup(proxy.close)
-        saver = self.enterContext(WaggleSaver(f"tcp://{NEAR}:{port}", timeout=2))
+        saver = self.enterContext(WaggleSaver(f"tcp://{NEAR}:{port}", swarm=self.swarm, timeout=2))
         connection = saver._connection
         stall()
         one_step(saver).invoke({"messages": [1]}, CONFIG)
@@ -1124,6 +1136,7 @@ class FaultTest(SaverCase):
         self.assertEqual(latest(saver), "after a stall")
 
     def test_an_unreachable_coordinator_is_named_and_a_restart_is_survived(self):
+        self.serve_alone()
         put(self.saver, "1", "kept")
         impatient = self.opened(timeout=1)
         self.server.signal(signal.SIGKILL)

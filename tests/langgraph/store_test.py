@@ -6,23 +6,23 @@ from unittest import mock
 from langgraph.store.base import GetOp, PutOp
 
 import waggle
-from program import PATIENCE, Case, main
+from program import main
+from swarm_case import SwarmCase
 from waggle.langgraph import WaggleStore
 
 NOTES = ("users", "ada")
 
 
-class StoreTest(Case):
+class StoreTest(SwarmCase):
     def setUp(self):
         super().setUp()
-        self.server = self.serve()
         self.store = self.opened()
 
     def opened(self, **options):
-        return self.enterContext(WaggleStore(self.endpoint, **{"timeout": PATIENCE, **options}))
+        return self.open(WaggleStore, **options)
 
     def record(self):
-        [record] = self.json("state", "ls", "langgraph/store/*")["records"]
+        [record] = self.connect().scan("langgraph/store/*")
         return record
 
     def test_another_store_updates_an_item_and_keeps_its_creation_time(self):
@@ -61,7 +61,7 @@ class StoreTest(Case):
             store.batch([PutOp(NOTES, "large", value, ttl=60), PutOp(NOTES, "small", {"n": 1})])
             self.assertEqual(store.get(NOTES, "large").value, value)  # this renews it
             self.assertEqual([item.value for item in store.search(NOTES)], [value, {"n": 1}])
-            self.assertEqual(self.json("status")["swarms"][0]["state_bytes"] > 100_000, merges)
+            self.assertEqual(self.state_bytes() > 100_000, merges)
 
     def test_a_read_warns_if_its_renewal_is_denied(self):
         self.store.put(NOTES, "tea", {}, ttl=10)

@@ -1,5 +1,5 @@
-"""Claims on threads, and the runs that write under them. A context variable brings the fencing
-token to a run, and the run's config to its writes.
+"""Claims on threads, and the runs that write under them. A run has either the fencing token of a
+hold, which a context variable brings to it, or a turn. Its config brings the run to its writes.
 
 A client holds the claims, because an agent would give them up during an outage longer than their
 ttl.
@@ -15,23 +15,25 @@ import threading
 import time
 import weakref
 from collections.abc import AsyncIterator, Iterator, Mapping
-from concurrent.futures import Future
+from concurrent.futures import Future, wait as wait_for
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from types import FrameType
 from typing import Any, TypeAlias, TypeVar, cast
 
 from .._extension import _native
-from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, WaggleError
+from ..errors import Conflict, Denied, NotFound, Overloaded, Rejected, Timeout, WaggleError
 from ..values import Duration, Reply, checked, make_call, seconds, to_json
 from ._connection import Connection
 from ._journal import Journal
-from ._loops import Loops
+from ._loops import Entering, Loops
 
 log = logging.getLogger("waggle")
 
 _RETRY_SECONDS = 0.1
 _POLL_SECONDS = 0.001
+_TURN_TTL = 5  # also how long a grant from the queue lasts until its first renewal
+_TURN_WAIT = 10  # it outlasts the turn of a process that was killed
 _QUIET_POLLS = 50  # far more turns of the scheduler than lie between two saves of a backlog
 # LangGraph keeps such names out of a checkpoint's metadata, and out of the configs that it streams.
 _TOKEN_KEY = "__pregel_waggle_token"
@@ -42,6 +44,7 @@ ConfigT = TypeVar("ConfigT", bound=Mapping[str, Any])
 Scope: TypeAlias = tuple[str, str, str]  # coordinator, swarm and key
 
 _holds: ContextVar[Mapping[Scope, "HeldThread"]] = ContextVar("waggle_threads", default={})
+_turns: ContextVar[tuple["Turn", ...]] = ContextVar("waggle_turns", default=())
 
 
 def _callers() -> Iterator[FrameType]:
@@ -59,7 +62,8 @@ class HeldThread:
     `config` has the token even if it starts outside the block's context, until the block ends.
     """
 
-    def __init__(self, connection: Connection, scope: Scope, config: Mapping[str, Any]) -> None:
+    def __init__(self, connection: Connection, scope: Scope, thread: object = None) -> None:
+        config = thread if isinstance(thread, Mapping) else {"configurable": {"thread_id": thread}}
         self.token = 0
         self.lost = False
         self.config: Any = {**config, "configurable": {**config["configurable"]}}
@@ -67,7 +71,7 @@ class HeldThread:
         self._scope = scope
         self._process = os.getpid()
         self._frame: FrameType | None = None  # that of the `with` statement
-        self._outer: HeldThread | None = None  # the block in whose context this one waits
+        self._outer: threading.Event | None = None  # the end of the block that this one waits in
         self._waiting: _native.Client | None = None
         self._ended = threading.Event()
         self._granted: Future[None] = Future()
@@ -79,12 +83,14 @@ class HeldThread:
         self._saves_begun = 0
         self._failures: dict[str, Exception] = {}  # of the latest run, by namespace
 
-    def _start(self, ttl: Duration, wait: Duration) -> None:
+    def _start(self, ttl: Duration, wait: Duration, unreleased: set["HeldThread"]) -> None:
         call = to_json(make_call("claim", {"pattern": self._scope[2], "ttl": ttl, "wait": wait},
                                  ("ttl", "wait")))
         self._ttl = seconds(ttl)
         for future in (self._granted, self._released):
             future.set_running_or_notify_cancel()
+        unreleased.add(self)
+        self._released.add_done_callback(lambda _: unreleased.discard(self))
         threading.Thread(target=self._run, args=(call, bool(wait)), name="waggle-hold",
                          daemon=True).start()
 
@@ -110,12 +116,6 @@ class HeldThread:
                     return
             quiet += 1
             yield _POLL_SECONDS
-
-    def _note_overtaken(self) -> None:
-        if self._loops.is_overtaken():
-            self._failures.setdefault("", Conflict(
-                f"a run of '{self._scope[2]}' started before an earlier stream had saved its "
-                "turn; finish or close a stream before the next run"))
 
     def _note_unsaved(self) -> None:
         if self._loops.is_unsaved() or self._loops.queued(asyncio.Future) > len(self._saves):
@@ -146,13 +146,21 @@ class HeldThread:
             grant = self._take(call)
         except BaseException as error:
             self._released.set_result(None)
-            return self._granted.set_exception(error)
+            return self._refuse(error)
         self.token = grant["token"]
         self.config["configurable"][_TOKEN_KEY] = (*self._scope, self.token)
         self._granted.set_result(None)
         interval = grant["ttl_ms"] / 3000
-        # A grant from the queue lasts only seconds until its first renewal.
-        self._renew_until_ended(0 if waits else interval, interval)
+        pause = 0 if waits and self._ttl > _TURN_TTL else interval
+        while not self._ended.wait(pause):
+            try:
+                self._renew()
+                pause = interval
+            except (Denied, NotFound):
+                self.lost = True
+                self._ended.wait()
+            except WaggleError:
+                pause = _RETRY_SECONDS
         try:
             self._connection.claim_release(self._scope[2], token=self.token)
         except BaseException as error:
@@ -166,24 +174,53 @@ class HeldThread:
             if self._ended.is_set():
                 client.stop()
             return checked(json.loads(client.run(call)))
-        except (Conflict, Timeout) as error:
-            if self._outer and not self._outer._ended.is_set():
-                raise Conflict("this block is inside another that already holds "
-                               f"'{self._scope[2]}', and that one did not end in time") from error
-            raise
         finally:
-            self._waiting = self._outer = None
+            self._waiting = None
 
-    def _renew_until_ended(self, pause: float, interval: float) -> None:
-        while not self._ended.wait(pause):
-            try:
-                self._connection.claim_renew(self._scope[2], token=self.token)
-                pause = interval
-            except (Denied, NotFound):
-                self.lost = True
-                self._ended.wait()
-            except WaggleError:
-                pause = _RETRY_SECONDS
+    def _refuse(self, error: BaseException) -> None:
+        if isinstance(error, (Conflict, Timeout)) and self._outer and not self._outer.is_set():
+            error = Conflict("this block is inside another that already holds "
+                             f"'{self._scope[2]}', and that one did not end in time")
+        self._granted.set_exception(error)
+
+    def _renew(self) -> None:
+        self._connection.claim_renew(self._scope[2], token=self.token)
+
+
+class Turn(HeldThread):
+    """A claim that makes other writers wait for a run, so that none builds on a part of it.
+
+    It is on a key that nobody writes. A run that loses its turn fails only if another overtakes it.
+    """
+
+    def __init__(self, connection: Connection, scope: Scope, can_await: bool) -> None:
+        super().__init__(connection, scope)
+        turns = [one for one in _turns.get() if not one._ended.is_set()]
+        self._streams = [one for one in turns if one._scope == scope]
+        self._can_await = can_await
+        _turns.set((*turns, self))  # a stream runs in the context of its reader
+
+    close = HeldThread._end
+
+    def _take(self, call: str) -> Reply:
+        for earlier in self._streams:  # it cannot end while its reader waits
+            for pause in earlier._pauses(self._can_await):
+                time.sleep(pause)
+            earlier._end()
+        self._streams.clear()
+        return super()._take(call)
+
+    def _refuse(self, error: BaseException) -> None:
+        if isinstance(error, Conflict):
+            error = Conflict(f"another run has not released '{self._scope[2]}', so nothing was "
+                             "saved; try again, or use hold() to wait longer", error.reply)
+        elif isinstance(error, (Denied, Overloaded)):  # the writes may be allowed all the same
+            return self._granted.set_result(None)
+        self._granted.set_exception(error)
+
+    def _renew(self) -> None:
+        if self._loops.are_read():  # an abandoned stream must not keep its thread
+            super()._renew()
 
 
 @dataclass(eq=False)
@@ -195,23 +232,15 @@ class Run:
 
     scope: Scope
     token: int | None
-    held: HeldThread | None  # None also if the token is from another saver's `config`
+    held: HeldThread | None  # or its turn; None if the token is from another saver's `config`
     namespace: str | None = None  # None if it is not a graph's run
     is_update: bool = False  # of update_state() or bulk_update_state()
+    has_waited: bool = False  # for its turn
     failure: Exception | None = None
     newest: str = ""  # for a fork, the key of the thread's latest checkpoint when it started
     saved: str = ""  # the id of its latest checkpoint
     early: set[str] = field(default_factory=set)  # later ids, whose pending writes came first
     journal: Journal = field(default_factory=Journal)  # shared with its subgraphs
-
-    def watch_caller(self) -> None:
-        if self.held:
-            self.held._loops.add_caller()
-
-    def check(self) -> None:
-        """LangGraph goes on saving after a failed save, which would leave a gap in the thread."""
-        if self.failure:
-            raise self.failure
 
     @contextlib.contextmanager
     def saving(self, needs_loop: bool = False) -> Iterator[None]:
@@ -232,15 +261,20 @@ class Run:
                 del held._saves[save]
 
 
+def _release(claims: set[HeldThread], timeout: float | None) -> None:
+    for held in (claims := claims.copy()):
+        held._end()
+    wait_for([held._released for held in claims], timeout)
+
+
 class Holds:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
-        self._open: set[HeldThread] = set()
+        self._open: set[HeldThread] = set()  # until they are released
+        weakref.finalize(self, _release, self._open, 1)  # also when the interpreter exits
 
     def close(self) -> None:
-        for held in self._open.copy():
-            held._end()
-            held._released.exception()
+        _release(self._open, None)
 
     def run_of(self, key: str, config: object = None) -> Run:
         """The run with that config, or else one in the block that this code runs in."""
@@ -269,33 +303,44 @@ class Holds:
                 return cast(ConfigT, {**config, "configurable": {**given, _RUN_KEY: run}})
         return config
 
-    def bind_run(self, key: str, config: Mapping[str, Any]) -> None:
-        """Puts a new Run into the config of a run that is starting. A subgraph keeps the token.
-
-        A run first reads its checkpoint in the caller's context, and derives the config of all its
-        writes from the one that it passes. It makes some of those writes outside that context.
-        """
-        given = config["configurable"]
-        if _RUN_MARK not in given:
-            return
-        outer = self.run_of(key, config)
-        journal = outer.journal if given.get("checkpoint_ns") else Journal()
-        if not outer.token:  # a node may hold the thread for a subgraph
-            outer = self.run_of(key)
-        namespace = given.get("checkpoint_ns") or ""
-        given[_RUN_KEY] = run = Run(outer.scope, outer.token, outer.held, namespace,
-                                    journal=journal)
-        if run.held:
+    @contextlib.contextmanager
+    def reading(self, key: str, config: Mapping[str, Any], can_await: bool
+                ) -> Iterator[Future[None] | None]:
+        """Surrounds a read. The first of a run or an update must wait for the future, its turn."""
+        entering, given = Entering(), config["configurable"]
+        run, namespace = self.run_of(key, config), given.get("checkpoint_ns") or ""
+        is_new = _RUN_MARK in given and run.namespace != namespace
+        if is_new:  # LangGraph derives the config of each write from this one
+            journal = run.journal if namespace else Journal()
+            if not run.token and (block := self.run_of(key)).token:  # a node may hold the thread
+                run = block
+            given[_RUN_KEY] = run = Run(run.scope, run.token, run.held, namespace, journal=journal)
+            entering.tag(_RUN_KEY, run)
+        turn = None
+        if (run.is_update or entering.loop and not namespace) and not (run.token or run.has_waited):
+            turn, run.has_waited = self._turn(key, 0, can_await), True
+            if not (run.is_update or given.get("checkpoint_id")):  # forks run side by side
+                run.held = turn
+                entering.at_end(turn._ended.set)  # the turn itself may refer to the loop
+        if is_new and run.held:
             run.held._runs.add(run)
-            run.watch_caller()
+            run.held._loops.add(entering)
             for failed in [*run.held._failures]:
                 if failed.startswith(namespace):
                     run.held._failures.pop(failed, None)
+        try:
+            yield turn._granted if turn else None
+            turn = None if turn is run.held else turn
+        finally:
+            if turn:
+                turn._end()
 
     @contextlib.contextmanager
-    def hold(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
-             ) -> Iterator[HeldThread]:
-        held = self._request(key, config, ttl, wait)
+    def hold(self, key: str, thread: object, ttl: Duration, wait: Duration) -> Iterator[HeldThread]:
+        held = self._request(key, thread, ttl, wait)
+        with contextlib.closing(self._turn(key, wait, can_await=False)) as turn:
+            turn._granted.result()
+        held._start(ttl, wait, self._open)
         try:
             held._granted.result()
             with self._fenced(held):
@@ -304,25 +349,26 @@ class Holds:
             try:
                 for pause in held._pauses(can_await=False):
                     time.sleep(pause)
-                held._note_overtaken()
                 held._loops.close()
                 held._note_unsaved()
             finally:
-                self._end(held)
+                held._end()
             held._released.exception()
         held._check()
 
     @contextlib.asynccontextmanager
-    async def ahold(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
+    async def ahold(self, key: str, thread: object, ttl: Duration, wait: Duration
                     ) -> AsyncIterator[HeldThread]:
         async def finish_saves() -> None:
             for pause in held._pauses(can_await=True):
                 await asyncio.sleep(pause)
-            held._note_overtaken()
             await held._loops.aclose()
             held._note_unsaved()
 
-        held = self._request(key, config, ttl, wait)
+        held = self._request(key, thread, ttl, wait)
+        with contextlib.closing(self._turn(key, wait, can_await=True)) as turn:
+            await asyncio.wrap_future(turn._granted)
+        held._start(ttl, wait, self._open)
         try:
             await asyncio.wrap_future(held._granted)
             with self._fenced(held):
@@ -331,33 +377,31 @@ class Holds:
             try:
                 loop = asyncio.get_running_loop()
             except RuntimeError:  # the garbage collector ends the task of a closed loop
-                self._end(held)
+                held._end()
                 raise
             # A server cancels the block, and may do so repeatedly, when its client disconnects.
             finishing = loop.create_task(finish_saves())
-            finishing.add_done_callback(lambda _: self._end(held))
+            finishing.add_done_callback(lambda _: held._end())
             await asyncio.shield(finishing)
             with contextlib.suppress(WaggleError):
                 await asyncio.wrap_future(held._released)
         held._check()
 
-    def _request(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
-                 ) -> HeldThread:
+    def _turn(self, key: str, wait: Duration, can_await: bool) -> Turn:
+        turn = Turn(self._connection, self._scope(key + "/turn"), can_await)
+        turn._start(_TURN_TTL, max(seconds(wait), _TURN_WAIT), self._open)
+        return turn
+
+    def _request(self, key: str, thread: object, ttl: Duration, wait: Duration) -> HeldThread:
         if wait is None or ttl is None:
             raise Rejected("wait and ttl take a duration, such as 30 or '24h', and not None")
-        held = HeldThread(self._connection, self._scope(key), config)
+        held = HeldThread(self._connection, self._scope(key), thread)
         # The context also reaches the tasks that a block starts, and the reader of a generator.
         outer = self.run_of(key).held
         if outer and (not wait or outer._frame in list(_callers())):
             raise Conflict(f"this block is inside another that already holds '{key}'")
-        held._frame, held._outer = next(_callers(), None), outer
-        held._start(ttl, wait)
-        self._open.add(held)
+        held._frame, held._outer = next(_callers(), None), outer._ended if outer else None
         return held
-
-    def _end(self, held: HeldThread) -> None:
-        self._open.discard(held)
-        held._end()
 
     @contextlib.contextmanager
     def _fenced(self, held: HeldThread) -> Iterator[None]:

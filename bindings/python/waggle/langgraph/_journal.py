@@ -33,6 +33,7 @@ class Journal:
         self._loss: Loss | None = None
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
+        self.has_saved = False
         self.writer = uuid.uuid4().hex  # each commit names it in the thread's key
         self._start: int | None = None  # that key's version; None outside a run or an update
 

@@ -1,5 +1,5 @@
-"""Finds the saves that a run has yet to begin. LangGraph does not announce them to a checkpointer,
-so this file, and no other, uses the private object that executes a run: its PregelLoop.
+"""Finds where a run starts and ends, and the saves that it has yet to begin. LangGraph announces
+none of that, so this file, and no other, uses the private object that executes it: its PregelLoop.
 """
 
 import asyncio
@@ -7,6 +7,7 @@ import os
 import sys
 import traceback
 import weakref
+from collections.abc import Callable
 from operator import attrgetter
 from typing import Any
 
@@ -22,33 +23,58 @@ def _is_known(loop: Any) -> bool:
         return False
 
 
-class Loops:
-    """The loops of one hold's runs, oldest first."""
+def _running_frames() -> set[int]:
+    return {id(frame) for top in sys._current_frames().values()
+            for frame, _ in traceback.walk_stack(top)}
+
+
+class Entering:
+    """The loop that is reading its first checkpoint on this stack. None if there is none."""
 
     def __init__(self) -> None:
-        # The id of the frame of each loop's stream. The frame itself would keep the run alive.
-        self._frames: dict[weakref.ref[Any], int] = {}
-        self._process = os.getpid()  # a forked child leaves the runs to its parent
-        self._latest: weakref.ref[Any] | None = None  # not a subgraph's
-
-    def add_caller(self) -> None:
-        """Adds the loop that is reading its first checkpoint in this thread, if there is one."""
+        self.loop: Any = None
         for frame, _ in traceback.walk_stack(sys._getframe(1)):
             if frame.f_code.co_qualname.endswith(("PregelLoop.__enter__", "PregelLoop.__aenter__")):
-                loop = weakref.ref(frame.f_locals["self"], self._frames.pop)
-                self._frames.setdefault(loop, id(frame.f_back))
-                if not getattr(loop(), "is_nested", False):
-                    self._latest = weakref.ref(frame.f_locals["self"])
+                if hasattr(loop := frame.f_locals["self"], "stack"):
+                    self.loop = loop
+                # The stream's frame or its task, but not so that it keeps the run alive.
+                self.reader = (id(frame.f_back) if hasattr(loop, "__exit__")
+                               else weakref.ref(asyncio.current_task()))
+                return
+
+    def tag(self, key: str, value: object) -> None:
+        """The config that a saver reads with may be a copy, but tasks get theirs from this one."""
+        for name in ("config", "checkpoint_config"):
+            if config := getattr(self.loop, name, None):
+                config["configurable"][key] = value
+
+    def at_end(self, call: Callable[[], None]) -> None:
+        self.loop.stack.callback(call)  # the first callback runs last, after all saves
+        weakref.finalize(self.loop, call)  # a loop that fails to start runs no callback
+
+
+class Loops:
+    """The loops of one claim's runs, oldest first."""
+
+    def __init__(self) -> None:
+        self._readers: dict[weakref.ref[Any], Any] = {}
+        self._process = os.getpid()  # a forked child leaves the runs to its parent
+        self._has_found = False
+
+    def add(self, entering: Entering) -> None:
+        if entering.loop:
+            self._readers[weakref.ref(entering.loop, self._readers.pop)] = entering.reader
+            self._has_found = True
 
     def are_known(self) -> bool:
         """False with a version of LangGraph whose loops this file cannot find or read."""
-        loops = [loop() for loop in self._frames.copy()]
-        return bool(self._latest or loops) and all(map(_is_known, filter(None, loops)))
+        loops = [loop() for loop in self._readers.copy()]
+        return self._has_found and all(map(_is_known, filter(None, loops)))
 
-    def is_overtaken(self) -> bool:
-        """True if a run has started without the state that an open stream has yet to save."""
-        return any(not loop.is_nested and weakref.ref(loop) != self._latest
-                   for loop in self._saving_at_exit())
+    def are_read(self) -> bool:
+        """True if a thread is inside one of their streams, or the task that started one goes on."""
+        return any(one() and not one().done() if callable(one) else one in _running_frames()
+                   for one in [self._readers.get(weakref.ref(loop)) for loop in self._open()])
 
     def queued(self, kind: Any) -> int:
         """Counts the futures of that kind that may be saves, which can wait behind slow nodes."""
@@ -66,9 +92,8 @@ class Loops:
     def close(self) -> None:
         """Does what closing such a blocking stream would, unless another thread is running it."""
         for loop in self._saving_at_exit():
-            running = {id(frame) for top in sys._current_frames().values()
-                       for frame, _ in traceback.walk_stack(top)}
-            if hasattr(loop, "__exit__") and self._frames[weakref.ref(loop)] not in running:
+            if (hasattr(loop, "__exit__")
+                    and self._readers[weakref.ref(loop)] not in _running_frames()):
                 self._take_exits(loop).__exit__(GeneratorExit, GeneratorExit(), None)
 
     async def aclose(self) -> None:
@@ -83,7 +108,7 @@ class Loops:
         return [loop for loop in self._open() if loop.durability == "exit"]
 
     def _open(self) -> list[Any]:
-        loops: list[Any] = [loop() for loop in self._frames.copy() if self._process == os.getpid()]
+        loops: Any = [loop() for loop in self._readers.copy() if self._process == os.getpid()]
         return [loop for loop in loops
                 if _is_known(loop) and loop.status != "input" and loop.stack._exit_callbacks]
 
@@ -92,7 +117,7 @@ class Loops:
             if kind is None or issubclass(kind, Exception):
                 raise Denied("this run no longer holds its thread; finish it inside the block")
 
-        del self._frames[weakref.ref(loop)]
+        del self._readers[weakref.ref(loop)]
         exits = loop.stack.pop_all()
         loop.stack.push(refuse)  # a stream that is read further would end without saving
         return exits

@@ -130,11 +130,14 @@ class Thread:
         known, run = self._cache.use(self.name), self._run_of(self.key)
         with known.writing:
             for attempts_left in reversed(range(ATTEMPTS)):
-                run.check()
+                if run.failure:  # LangGraph goes on saving, which would leave a gap in the thread
+                    raise run.failure
                 try:
                     if not known.version or run.journal.is_overtaken(known.version, known.writer):
                         self._survey(known)
-                    return self._send(prepare(known), known)
+                    self._send(prepare(known), known)
+                    run.journal.has_saved = True
+                    return
                 except Conflict as error:
                     known.version = 0
                     if not attempts_left:
@@ -215,9 +218,11 @@ class Thread:
         version, generation = map(version_of, stored)
         run, writer = self._run_of(self.key), str(stored[0].get("value")).partition(":")[0]
         if version and run.journal.is_overtaken(version, writer):
-            run.failure = Conflict(  # write() does not retry a run that has failed
-                f"thread '{self.name}' was written by another run or an update meanwhile; "
-                "try again, and use hold() to make runs take turns")
+            problem = f"thread '{self.name}' was written by another run or an update meanwhile"
+            run.failure = (  # write() does not retry a run that has failed
+                Denied(f"{problem}; this run's earlier steps are saved, so do not repeat its input")
+                if run.journal.has_saved and not run.is_update and run.journal.writer != "fork"
+                else Conflict(f"{problem}; try again, and use hold() to make runs take turns"))
             raise run.failure
         if self.ttl:
             self._free_expired()

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from itertools import groupby, islice
-from typing import Any, Self, TypeVar, Unpack
+from typing import Any, TypeVar, Unpack
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, ChannelVersions,
@@ -22,7 +22,7 @@ from ..values import Duration, seconds
 from . import _checkpoints, _keys, _pruning
 from ._checkpoints import Found, Loaded, Write
 from ._chunks import DamagedCheckpoint, Typed
-from ._connection import Connection, ConnectionOptions, Coordinator
+from ._connection import Closing, Connection, ConnectionOptions, Coordinator
 from ._holds import HeldThread, Holds, Run
 from ._journal import Entry, Values
 from ._thread import KnownThreads, Record, Thread
@@ -40,7 +40,7 @@ class ThreadInfo:
     updated_at: datetime
 
 
-class WaggleSaver(BaseCheckpointSaver[Any]):
+class WaggleSaver(BaseCheckpointSaver[Any], Closing):
     """Keeps checkpoints in a swarm. Thread-safe, and serves blocking and asyncio graphs alike."""
 
     def __init__(self, coordinator: Coordinator = None, *, serde: SerializerProtocol | None = None,
@@ -62,18 +62,6 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         self._holds.close()
         self._connection.close()
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.close()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
-        await asyncio.to_thread(self.close)
-
     def hold(self, thread: str | RunnableConfig, *, wait: Duration = 0,
              ttl: Duration = _DEFAULT_TTL) -> contextlib.AbstractContextManager[HeldThread]:
         """Makes the block the only writer of a thread, given by its id or a run's config.
@@ -83,12 +71,12 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         block ends once its runs' saves are done, and raises if its latest run failed to save.
         It stops and saves a stream with durability="exit" that is still open.
         """
-        return self._holds.hold(self._thread(thread).key, _run_config(thread), ttl, wait)
+        return self._holds.hold(self._thread(thread).key, thread, ttl, wait)
 
     def ahold(self, thread: str | RunnableConfig, *, wait: Duration = 0,
               ttl: Duration = _DEFAULT_TTL) -> contextlib.AbstractAsyncContextManager[HeldThread]:
         """Like hold(), for `async with`."""
-        return self._holds.ahold(self._thread(thread).key, _run_config(thread), ttl, wait)
+        return self._holds.ahold(self._thread(thread).key, thread, ttl, wait)
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         def read(found: Found) -> CheckpointTuple | None:
@@ -103,17 +91,18 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                         for name, value in loaded.channels.items()}))
             return self._tuple(found, loaded)
 
-        config = self._with_update(config)
-        thread = self._thread(config)
-        self._holds.bind_run(thread.key, config)
-        run = self._run(config)
-        if run.namespace == "" or run.is_update:
-            is_fork = bool(get_checkpoint_id(config))
-            run.journal.begin(thread.connection, thread.key, is_fork)
-            if is_fork:
-                keys = _checkpoints.newest_keys(thread, _namespace(config), None, page=1)
-                run.newest = next(iter(keys), "")
-        result = self._read(config, read)
+        thread = self._thread(config := self._with_update(config))
+        with self._holds.reading(thread.key, config, can_await=False) as turn:
+            if turn:
+                turn.result()
+            run = self._run(config)
+            if run.namespace == "" or run.is_update:
+                is_fork = bool(get_checkpoint_id(config))
+                run.journal.begin(thread.connection, thread.key, is_fork)
+                if is_fork:
+                    keys = _checkpoints.newest_keys(thread, _namespace(config), None, page=1)
+                    run.newest = next(iter(keys), "")
+            result = self._read(config, read)
         # A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
         if not result and run.namespace and (config["configurable"].get("__pregel_resuming")
                                              or ":" not in run.namespace):
@@ -125,10 +114,10 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         """Like LangGraph's own walk along the ancestors, but with a few requests for all."""
         result: dict[str, Any] = {name: {"writes": []} for name in channels}
         if channels and (history := self._read(config, lambda found: found.history(channels))):
-            load = self.serde.loads_typed
-            for name, seed in history.seeds.items():
+            load, (seeds, writes) = self.serde.loads_typed, history
+            for name, seed in seeds.items():
                 result[name]["seed"] = load(seed)
-            for one in history.writes:
+            for one in writes:
                 result[one.channel]["writes"].append((one.task, one.channel, load(one.value)))
         return result
 
@@ -276,8 +265,10 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         config = self._with_update(config)
-        self._run(config).watch_caller()
-        return await asyncio.to_thread(self.get_tuple, config)
+        with self._holds.reading(self._thread(config).key, config, can_await=True) as turn:
+            if turn:  # waiting in a thread would keep it from the saves of the other run
+                await asyncio.wrap_future(turn)
+            return await asyncio.to_thread(self.get_tuple, config)
 
     async def aget_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]
                                          ) -> Mapping[str, Any]:
@@ -297,14 +288,12 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
 
     async def aput(self, config: RunnableConfig, checkpoint: Checkpoint,
                    metadata: CheckpointMetadata, new_versions: ChannelVersions) -> RunnableConfig:
-        config = self._with_update(config)
-        with self._run(config).saving(needs_loop=True):
+        with self._run(config := self._with_update(config)).saving(needs_loop=True):
             return await asyncio.to_thread(self.put, config, checkpoint, metadata, new_versions)
 
     async def aput_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]],
                           task_id: str, task_path: str = "") -> None:
-        config = self._with_update(config)
-        with self._run(config).saving(needs_loop=True):
+        with self._run(config := self._with_update(config)).saving(needs_loop=True):
             await asyncio.to_thread(self.put_writes, config, writes, task_id, task_path)
 
     async def adelete_thread(self, thread_id: str) -> None:
@@ -425,7 +414,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
     def _prune(self, thread: Thread, keep: _pruning.Selector) -> None:
         """The claim protects a run that has started from an old checkpoint."""
         with (contextlib.nullcontext() if self._holds.run_of(thread.key).token
-              else self._holds.hold(thread.key, {"configurable": {}}, _DEFAULT_TTL, 0)):
+              else self._holds.hold(thread.key, thread.name, _DEFAULT_TTL, 0)):
             _pruning.prune(thread, keep)
 
     @staticmethod
@@ -452,10 +441,6 @@ def _thread_id(thread: object) -> str:
     if isinstance(id, (list, tuple, set)):
         raise Rejected(f"expected one thread id, not a {type(id).__name__}")
     return str(id)
-
-
-def _run_config(thread: str | RunnableConfig) -> Mapping[str, Any]:
-    return thread if isinstance(thread, Mapping) else {"configurable": {"thread_id": thread}}
 
 
 def _namespace(config: RunnableConfig) -> str:

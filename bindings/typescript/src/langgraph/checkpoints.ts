@@ -4,15 +4,9 @@ import { isDeepStrictEqual } from "node:util";
 
 import { type KeyRecord, NotFound } from "waggle-swarm";
 
-import {
-  type Chunks,
-  DamagedCheckpoint,
-  join,
-  type Reference,
-  split,
-  type Typed,
-} from "./chunks.js";
-import { type Connection, versionOf } from "./connection.js";
+import type { Chunks, Reference, Typed } from "./chunks.js";
+import { DamagedCheckpoint, join, split } from "./chunks.js";
+import { type Connection, type Keys, versionOf } from "./connection.js";
 import { compareText, digest, ordered, SHORTENED } from "./keys.js";
 import type { CheckpointHead, CheckpointRecord, Version, WritesRecord } from "./records.js";
 import { references } from "./records.js";
@@ -97,11 +91,8 @@ export class Found {
   private async read(): Promise<Loaded> {
     const { thread, record } = this;
     const pending = await pendingWrites(thread, record.namespace, record.id);
-    const [[checkpoint, metadata, ...values], writes] = await resolve(
-      thread,
-      references(record),
-      pending,
-    );
+    const [own, writes] = await resolve(thread, references(record), pending);
+    const [checkpoint, metadata, ...values] = own;
     const channels = Object.entries(record.channels)
       .filter(([, { value }]) => value)
       .map(([name], at): [string, Typed] => [name, values[at]!]);
@@ -133,15 +124,9 @@ export class Found {
   }
 }
 
-async function pendingWrites(
-  thread: Thread,
-  namespace: string,
-  id: string,
-): Promise<Write<Reference>[]> {
-  const tasks = [];
-  for await (const stored of thread.connection.scan(`${thread.writesFolder(namespace, id)}*`))
-    tasks.push(await thread.parse<WritesRecord>(stored));
-  return inOrderOfRun(tasks);
+async function pendingWrites(thread: Thread, namespace: string, id: string) {
+  const stored = thread.connection.scan(`${thread.writesFolder(namespace, id)}*`);
+  return inOrderOfRun(await Array.fromAsync(stored, (one) => thread.parse<WritesRecord>(one)));
 }
 
 function inOrderOfRun(tasks: WritesRecord[]): Write<Reference>[] {
@@ -168,11 +153,7 @@ export async function readWrites(thread: Thread, namespace: string, id: string):
 }
 
 /** A checkpoint and its ancestors. They are mostly neighbours, so requests read ahead. */
-async function* lineage(
-  thread: Thread,
-  namespace: string,
-  id: string | null,
-): AsyncGenerator<CheckpointRecord> {
+async function* lineage(thread: Thread, namespace: string, id: string | null) {
   const folder = thread.checkpointsFolder(namespace);
   let [page, size] = [new Map<string, KeyRecord>(), PAGE_MIN];
   for (const seen = new Set<string>(); id && !seen.has(id);) {
@@ -195,20 +176,13 @@ async function* lineage(
  * The ids of the checkpoint and of its ancestors without those channels, from the keys alone. Empty
  * if a fork or a deletion lies in between, so that the records have to be read.
  */
-async function spanOf(
-  thread: Thread,
-  { namespace, id, span }: CheckpointRecord,
-  channels: string[],
-): Promise<string[]> {
+async function spanOf(thread: Thread, record: CheckpointRecord, channels: string[]) {
+  const { namespace, id, span } = record;
   if (!span || span.count < PAGE_MIN || channels.some((name) => !span.empty.includes(name)))
     return [];
   const [folder, ids] = [thread.checkpointsFolder(namespace), [] as string[]];
-  const options = {
-    reverse: true,
-    after: `${folder}${ordered(id)}!`,
-    page: Math.min(span.count, PAGE_MAX),
-  };
-  for await (const key of thread.connection.keys(`${folder}*`, options))
+  const [after, page] = [`${folder}${ordered(id)}!`, Math.min(span.count, PAGE_MAX)];
+  for await (const key of thread.connection.keys(`${folder}*`, { reverse: true, after, page }))
     if (ids.push(key.slice(folder.length)) === span.count) break;
   return ids.reduceRight((chain, one) => digest(chain, one), "") === span.digest ? ids : [];
 }
@@ -243,12 +217,7 @@ function rank({ prefix }: Connection, key: string): string {
 }
 
 /** The keys of one namespace's checkpoints, for inOrder(). */
-export function newestKeys(
-  thread: Thread,
-  namespace: string,
-  before: string | undefined,
-  page: number,
-): AsyncIterable<string> {
+export function newestKeys(thread: Thread, namespace: string, page: number, before?: string) {
   const folder = thread.checkpointsFolder(namespace);
   const bound = before && withoutDigest(ordered(before));
   const after = bound && folder + bound + (bound.endsWith(SHORTENED) ? "~" : "");
@@ -257,25 +226,21 @@ export function newestKeys(
 
 /** The keys of all checkpoints of the threads whose folders match, for inOrder(). */
 export async function sortedKeys(connection: Connection, folders: string): Promise<string[]> {
-  const ranked = [];
-  for await (const key of connection.keys(`${folders}checkpoint/*`))
-    ranked.push({ key, rank: rank(connection, key) });
+  const keys = connection.keys(`${folders}checkpoint/*`);
+  const ranked = await Array.fromAsync(keys, (key) => ({ key, rank: rank(connection, key) }));
   return ranked.sort((a, b) => +(a.rank < b.rank) - +(a.rank > b.rank)).map(({ key }) => key);
 }
 
 /** Newest first. Undefined stands for a checkpoint that was deleted after it had been listed. */
 export async function* inOrder(
   connection: Connection,
-  keys: Iterable<string> | AsyncIterable<string>,
-  threadNamed: (name: string) => Thread,
-): AsyncGenerator<Found | undefined> {
+  keys: Keys,
+  named: (name: string) => Thread,
+) {
   const tied: string[] = [];
+  const threadOf = (key: string) => named(key.slice(connection.prefix.length).split("/")[1]!);
   async function takeTied(): Promise<(Found | undefined)[]> {
-    const found = [];
-    for (const key of tied.splice(0))
-      found.push(
-        await Found.at(threadNamed(key.slice(connection.prefix.length).split("/")[1]!), key),
-      );
+    const found = await Array.fromAsync(tied.splice(0), (key) => Found.at(threadOf(key), key));
     return found.sort((a, b) => compareText(b!.record.id, a!.record.id)); // undefined goes last
   }
   for await (const key of keys) {
@@ -297,11 +262,8 @@ export interface NewCheckpoint {
   isNew: boolean;
 }
 
-export function putCheckpoint(
-  thread: Thread,
-  given: NewCheckpoint,
-  check?: () => void, // runs before each attempt, once a loss of the thread has been noticed
-): Promise<void> {
+/** `check` runs before each attempt, once a loss of the thread has been noticed. */
+export function putCheckpoint(thread: Thread, given: NewCheckpoint, check?: () => void) {
   const { head, changed } = given;
   const versions = Object.entries(given.versions);
   const unchanged = new Map(versions.filter(([name]) => !Object.hasOwn(changed, name)));
@@ -366,22 +328,14 @@ export function putWrites(
   });
 }
 
-async function parentOf(
-  thread: Thread,
-  { namespace, parent }: CheckpointHead,
-  { lastCheckpoint }: Known,
-): Promise<CheckpointRecord | undefined> {
+async function parentOf(thread: Thread, { namespace, parent }: CheckpointHead, known: Known) {
   if (!parent) return undefined;
   const key = thread.checkpointKey(namespace, parent);
-  const found = lastCheckpoint?.key === key ? lastCheckpoint : await Found.at(thread, key);
-  return found?.record;
+  const last = known.lastCheckpoint;
+  return (last?.key === key ? last : await Found.at(thread, key))?.record;
 }
 
-async function neverPut(
-  thread: Thread,
-  namespace: string,
-  versions: Map<string, Version>,
-): Promise<Map<string, Version>> {
+async function neverPut(thread: Thread, namespace: string, versions: Map<string, Version>) {
   const missing = new Map(versions);
   if (missing.size === 0) return missing;
   for await (const stored of thread.connection.scan(`${thread.checkpointsFolder(namespace)}*`)) {

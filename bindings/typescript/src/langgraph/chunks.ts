@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { WaggleError } from "waggle-swarm";
 
 const HASH_BYTES = 16;
+const HASH_IN_HEX = /.{1,32}/g;
 // Each chunk's key costs the coordinator memory, but bytes cost only disk space.
 const INLINE_BYTES_MAX = 4096;
 const WHOLE_BYTES_MAX = 32 * 1024; // a value up to this size is a single chunk
@@ -56,10 +57,6 @@ export function chunkHash(chunk: Uint8Array): string {
   return createHash("sha256").update(chunk).digest().toString("hex", 0, HASH_BYTES);
 }
 
-export function toBase64(data: Uint8Array): string {
-  return Buffer.from(data.buffer, data.byteOffset, data.length).toString("base64");
-}
-
 /** Adds the value's chunks to `chunks`. */
 export function split([type, value]: Typed, chunks: Chunks): Reference {
   let [data, depth] = [typeof value === "string" ? Buffer.from(value) : value, 0];
@@ -74,14 +71,11 @@ export function split([type, value]: Typed, chunks: Chunks): Reference {
     }
     data = Buffer.from(hashes, "hex");
   }
-  return { type, depth, data: toBase64(data) };
+  return { type, depth, data: data.toBase64() };
 }
 
 function hashesIn(data: Buffer): string[] {
-  const count = Math.ceil(data.length / HASH_BYTES);
-  return Array.from({ length: count }, (_, at) =>
-    data.toString("hex", at * HASH_BYTES, (at + 1) * HASH_BYTES),
-  );
+  return data.toHex().match(HASH_IN_HEX) ?? [];
 }
 
 function concatenate(hashes: string[], chunks: Chunks): Buffer {
@@ -92,24 +86,17 @@ function concatenate(hashes: string[], chunks: Chunks): Buffer {
 export async function join(references: Reference[], fetch: Fetch): Promise<Typed[]> {
   let values: Buffer[] = references.map(({ data }) => Buffer.from(data, "base64"));
   for (let depth = references.reduce((most, one) => Math.max(most, one.depth), 0); depth; depth--) {
-    const lists = values.map((value, at) =>
-      references[at]!.depth >= depth ? hashesIn(value) : [],
-    );
+    const isList = (at: number) => references[at]!.depth >= depth;
+    const lists = values.map((value, at) => (isList(at) ? hashesIn(value) : []));
     const chunks = await fetch([...new Set(lists.flat())]);
-    values = values.map((value, at) =>
-      lists[at]!.length ? concatenate(lists[at]!, chunks) : value,
-    );
+    values = values.map((value, at) => (isList(at) ? concatenate(lists[at]!, chunks) : value));
   }
   // A serializer may hand the bytes to the application, which did not store a Buffer.
   return values.map((value, at) => [references[at]!.type, new Uint8Array(value)]);
 }
 
 /** Reads only the lists of hashes, and not the value. */
-export async function addUsedChunks(
-  used: Set<string>,
-  reference: Reference,
-  fetch: Fetch,
-): Promise<void> {
+export async function addUsedChunks(used: Set<string>, reference: Reference, fetch: Fetch) {
   let data: Buffer = Buffer.from(reference.data, "base64");
   for (let depth = reference.depth; depth > 0; depth--) {
     const hashes = hashesIn(data);

@@ -6,18 +6,12 @@ import { type JsonObject, Stale, Timeout, Unsupported } from "waggle-swarm";
 
 const KEYS_PER_READ = 256;
 const PREFIX_BYTES_MAX = 128;
-const REPEATABLE = new Set([
-  "get",
-  "list",
-  "log",
-  "changes",
-  "claim",
-  "claim_renew",
-  "claim_release",
-]);
+const REPEATABLE = /^(get|list|log|changes|claim|claim_renew|claim_release)$/;
 const SILENCE = /^no answer within \d+ ms(;|$)/; // a full swarm would have given an answer
 const PROBES = 32; // as many connections as a saver uses at once
 const PROBE_TIMEOUT = 1_000;
+
+export type Keys = Iterable<string> | AsyncIterable<string>;
 
 export interface ScanOptions {
   page?: number;
@@ -56,7 +50,7 @@ export class RepeatingClient extends Client {
       await (this.probing ??= this.dropStalled().finally(() => (this.probing = undefined)));
       // A commit with dependencies is safe to repeat, because its late twin conflicts or changes
       // nothing.
-      if (!REPEATABLE.has(name) && !Object(args).depends_on) throw error;
+      if (!REPEATABLE.test(name) && !Object(args).depends_on) throw error;
       return super.call(name, args).catch((second) => {
         // These would hide that the first may have taken effect.
         throw second instanceof Denied || second?.code === "unavailable" ? error : second;
@@ -68,9 +62,8 @@ export class RepeatingClient extends Client {
   private dropStalled(): Promise<unknown> {
     const probe = async (url: string) => {
       const signal = AbortSignal.timeout(PROBE_TIMEOUT);
-      await (
-        await fetch(`${url.replace(/\/$/, "")}/healthz`, { signal, redirect: "manual" })
-      ).text();
+      const health = `${url.replace(/\/$/, "")}/healthz`;
+      await (await fetch(health, { signal, redirect: "manual" })).text();
     };
     return Promise.allSettled(this.urls.flatMap((url) => Array(PROBES).fill(url).map(probe)));
   }
@@ -139,12 +132,9 @@ export class Connection {
     return undefined;
   }
 
-  async page(
-    glob: string,
-    { page = 64, ...options }: ScanOptions,
-  ): Promise<{ records: KeyRecord[]; more?: boolean }> {
+  async page(glob: string, { page = 64, ...options }: ScanOptions) {
     const listing = this.client.listRecords(glob, { ...options, limit: page });
-    return (await listing.catch(ignoreNotFound)) ?? { records: [] };
+    return (await listing.catch(ignoreNotFound)) ?? { records: [], more: false };
   }
 
   async *scan(glob: string, options: ScanOptions = {}): AsyncGenerator<KeyRecord> {

@@ -9,7 +9,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { type Client, type ClientOptions, Conflict, Denied, type Duration } from "waggle-swarm";
-import { type GrantReply, NotFound, Timeout } from "waggle-swarm";
+import { type GrantReply, NotFound, Overloaded, Timeout } from "waggle-swarm";
 
 import { RepeatingClient } from "./connection.js";
 import { Journal } from "./journal.js";
@@ -17,9 +17,11 @@ import { Journal } from "./journal.js";
 const RETRY_PAUSE = 100;
 const POLL_PAUSE = 5;
 const RENEWAL_INTERVAL_MAX = 3_600_000;
+const TURN_TTL = 5_000;
+const TURN_WAIT = 10_000; // it outlasts the turn of a process that was killed
 
 export interface ThreadHoldOptions {
-  /** How long to wait for another run; not at all by default. */
+  /** How long to wait for another hold; not at all by default. A run gets at least 10 s. */
   wait?: Duration;
   /** The thread is free this long after the last renewal; 30 s by default. */
   ttl?: Duration;
@@ -34,36 +36,80 @@ export interface HeldThread {
   readonly signal: AbortSignal;
 }
 
-/** The function of one hold(). */
+/** A claim, which renews itself until it is released. It serves one hold(), or is a run's turn. */
 class Block {
   readonly ended = new AbortController();
-  readonly saves = new Set<Promise<unknown>>(); // in progress
+  readonly lost = new AbortController();
+  /** The number in progress. */
+  saves = 0;
   /** Of the latest run, by namespace. An abandoned stream does not report them. */
   readonly failures = new Map<string, unknown>();
   /** The signals of the runs that save only at their end, and have not begun to. */
   readonly unsaved = new Set<AbortSignal | undefined>();
+  private released?: Promise<unknown>;
 
-  constructor(readonly grant: GrantReply) {}
+  constructor(
+    readonly grant: GrantReply,
+    private readonly client: Client,
+    private readonly unreleased: Set<Block>,
+  ) {
+    unreleased.add(this);
+  }
+
+  /** Outlasts outages. A grant from the queue needs its first renewal within TURN_TTL. */
+  async renewRegularly(hasWaited: boolean): Promise<void> {
+    const [{ pattern, token, ttl_ms: ttl }, { signal }] = [this.grant, this.ended];
+    const interval = Math.min(ttl / 3, RENEWAL_INTERVAL_MAX);
+    for (let pause = hasWaited && ttl > TURN_TTL ? 0 : interval; !signal.aborted;)
+      try {
+        await sleep(pause, undefined, { signal });
+        await this.client.claimRenew(pattern, { token, signal });
+        pause = interval;
+      } catch (error) {
+        if (error instanceof Denied || error instanceof NotFound) return this.lost.abort(error);
+        pause = RETRY_PAUSE;
+      }
+  }
+
+  /** Nobody has to wait for the result. */
+  release(): Promise<unknown> {
+    this.ended.abort();
+    this.released ??= this.client.claimRelease(this.grant.pattern, { token: this.grant.token });
+    void Promise.allSettled([this.released]).then(() => this.unreleased.delete(this));
+    return this.released;
+  }
 
   /** A stream delivers a step before it is saved, and each save begins after the one before. */
   async finishSaves(): Promise<void> {
     const { pattern, ttl_ms: ttl } = this.grant;
     const deadline = performance.now() + ttl;
-    for (await nextTurn(); this.saves.size > 0 || this.expectsSave(); await nextTurn()) {
+    // A run can end with nothing to save. LangGraph listens to its signal only until it ends.
+    const maySave = (run?: AbortSignal) => !this.ended.signal.aborted && listenersOf(run).length;
+    for (await nextTurn(); this.saves || [...this.unsaved].some(maySave); await sleep(POLL_PAUSE))
       if (performance.now() > deadline) {
         const text = `a run had not saved '${pattern}' ${ttl} ms after its function had ended`;
         this.failures.set("", new Timeout(`${text}; let the run finish inside the function`));
         return;
       }
-      await (this.saves.size > 0 ? Promise.allSettled(this.saves) : sleep(POLL_PAUSE));
-    }
   }
+}
 
-  /** A run can end with nothing to save. LangGraph listens to its signal only until it ends. */
-  private expectsSave(): boolean {
-    if (this.ended.signal.aborted) return false;
-    return [...this.unsaved].some((one) => one && getEventListeners(one, "abort").length > 0);
-  }
+const listenersOf = (signal?: AbortSignal) => (signal ? getEventListeners(signal, "abort") : []);
+
+/**
+ * Returns whether a run is in a step. LangGraph announces that only by listening to the run's signal,
+ * so the run gets one that nobody else knows. A step always removes its first listener, but no other.
+ */
+function watchSteps(config: RunnableConfig): () => boolean {
+  const signal = (config.signal = AbortSignal.any(config.signal ? [config.signal] : []));
+  const listen = signal.addEventListener.bind(signal);
+  const isInStep = () => listenersOf(signal).some((one) => one === first);
+  let first: unknown;
+  signal.addEventListener = (...args: Parameters<typeof listen>) => {
+    if (!isInStep()) first = args[1];
+    listen(...args);
+  };
+  return isInStep;
 }
 
 /** What the writes of one run of a graph, or of one update, share. Any other call is a run of its own. */
@@ -74,47 +120,54 @@ export class Run {
   saved = "";
   /** Later ids, whose pending writes came first. */
   early = new Set<string>();
-  /** Of its first failed save. */
+  /** Of its first failed save. LangGraph may go on saving, which would leave a gap. */
   failure: unknown;
   /** Of updateState() or bulkUpdateState(). */
   isUpdate = false;
+  /** The claim that makes other writers wait, so that none builds on a part of this run. */
+  turn?: Block;
+  /** Set once it has asked for its turn. The run calls it whenever it may have ended. */
+  onIdle?: () => void;
+  /** Its reads and writes in progress. */
+  calls = 0;
 
   constructor(
     readonly scope: string,
     readonly block?: Block,
     /** Undefined if it is not a graph's run. */
     readonly namespace?: string,
-    private readonly signal?: AbortSignal,
+    readonly signal?: AbortSignal,
     /** Shared with its subgraphs. */
     readonly journal = new Journal(),
   ) {}
 
-  /** LangGraph may go on saving after a failed save, which would leave a gap in the thread. */
-  check(): void {
-    if (this.failure) throw this.failure;
+  /** The turn does not end before `call` does. */
+  track<T>(call: Promise<T>): Promise<T> {
+    this.calls++;
+    return call.finally(() => --this.calls || this.onIdle?.());
   }
 
-  /** The hold does not end before `write` does. */
+  /** Nor does the hold. */
   async save(write: () => Promise<void>): Promise<void> {
     const { block, namespace } = this;
-    const saving = write();
-    block?.saves.add(saving);
+    if (block) block.saves++;
     if (!namespace) block?.unsaved.delete(this.signal);
     try {
-      await saving;
+      await this.track(write());
     } catch (error) {
       this.failure ??= error;
-      if (namespace !== undefined && !block?.failures.has(namespace))
-        block?.failures.set(namespace, error);
+      if (namespace !== undefined) block?.failures.getOrInsert(namespace, error);
       throw error;
     } finally {
-      block?.saves.delete(saving);
+      if (block) block.saves--;
     }
   }
 }
 
 // By server, swarm and key.
 const blocks = new AsyncLocalStorage<ReadonlyMap<string, Block>>();
+// The run whose loop or node this code is in. Its config may have been copied before it got RUN.
+const running = new AsyncLocalStorage<Run>();
 // LangGraph copies a symbol from config to config, and JSON leaves it out.
 const RUN = Symbol("waggle run");
 const UPDATE = Symbol("waggle update");
@@ -137,7 +190,7 @@ export function withUpdate(config: RunnableConfig, run: Run): RunnableConfig {
 export class Holds {
   // Renewals must not queue behind the saver's writes.
   private readonly client: Client;
-  private readonly lastSteps = new Map<string, Run>(); // by checkpoint id
+  private readonly steps = new Map<string, Run>(); // of updates, by checkpoint id
   private readonly held = new Set<Block>();
 
   constructor(private readonly options: ClientOptions) {
@@ -148,7 +201,8 @@ export class Holds {
   runOf(key: string, config?: RunnableConfig): Run {
     const scope = this.scope(key);
     const { [UPDATE]: update, checkpoint_id: id } = Object(config?.configurable);
-    const run: Run | undefined = runSettings(config)?.[RUN] ?? update ?? this.lastSteps.get(id);
+    const settings = runSettings(config);
+    const run = (settings && (settings[RUN] ?? running.getStore())) ?? update ?? this.steps.get(id);
     if (run?.scope === scope) return run;
     const block = blocks.getStore()?.get(scope);
     return new Run(scope, block?.ended.signal.aborted ? undefined : block);
@@ -159,88 +213,99 @@ export class Holds {
    * the same turn of the event loop. A later one is the application's, and a fork.
    */
   passOn(run: Run, id: string): void {
-    this.lastSteps.set(id, run);
-    void nextTurn().then(() => this.lastSteps.delete(id));
+    this.steps.set(id, run);
+    void nextTurn().then(() => this.steps.delete(id));
   }
 
-  /**
-   * Puts a new Run into the config of a run that is starting. A subgraph keeps the token. A run
-   * first reads its checkpoint, and derives the config of all its writes from the one that it passes.
-   */
-  bindRun(key: string, config: RunnableConfig): void {
-    const settings = runSettings(config);
-    if (!settings) return;
+  /** Returns the run of a read, which is new if it is starting. A subgraph keeps the token. */
+  bindRun(key: string, config: RunnableConfig): Run {
+    const [settings, outer] = [runSettings(config), this.runOf(key, config)];
     const namespace: string = config.configurable!.checkpoint_ns ?? "";
-    const block = (namespace && this.runOf(key, config).block) || this.runOf(key).block;
-    const journal = namespace ? this.runOf(key, config).journal : undefined;
-    settings[RUN] = new Run(this.scope(key), block, namespace, config.signal, journal);
+    const readsAgain = outer === running.getStore() && outer.signal === config.signal;
+    if (!settings || (!namespace && readsAgain)) return outer;
+    const block = (namespace && outer.block) || this.runOf(key).block;
+    const journal = namespace ? outer.journal : undefined;
+    const run = (settings[RUN] = new Run(outer.scope, block, namespace, config.signal, journal));
+    run.turn = outer.turn;
+    if (!namespace) running.enterWith(run);
     const { durability, checkpointDuring } = Object(config);
     if (!namespace && (durability === "exit" || checkpointDuring === false))
       block?.unsaved.add(config.signal);
     for (const failed of block?.failures.keys() ?? [])
       if (failed.startsWith(namespace)) block!.failures.delete(failed);
+    return run;
+  }
+
+  /** A run keeps its turn. Forks run side by side, and an update needs it only for its read. */
+  async awaitTurn(key: string, config: RunnableConfig, run: Run): Promise<void> {
+    if (run.block || run.onIdle) return;
+    const keeps = !run.isUpdate && !config.configurable!.checkpoint_id;
+    const turn = await this.takeTurn(key, { signal: config.signal });
+    run.turn = turn ?? run.turn;
+    const isInStep = keeps ? watchSteps(config) : () => false;
+    const endIfIdle = () => {
+      if (run.calls > 0 || isInStep()) return;
+      clearInterval(timer);
+      void turn?.release();
+    };
+    const timer = setInterval(endIfIdle, RETRY_PAUSE); // a run can end with nothing to save
+    run.onIdle = keeps ? () => setImmediate(endIfIdle) : endIfIdle;
   }
 
   async hold<T>(
     key: string,
     work: (held: HeldThread) => T | Promise<T>,
-    { wait, ttl, signal }: ThreadHoldOptions = {},
+    options: ThreadHoldOptions = {},
   ): Promise<T> {
+    void (await this.takeTurn(key, options))?.release();
     // A call that a block has started in the background is in its context too, and may wait for it.
-    const grant = await this.client.claim(key, { wait, ttl, signal }).catch((error) => {
+    const block = await this.claim(key, options).catch((error) => {
       if (!this.runOf(key).block || !(error instanceof Conflict || error instanceof Timeout))
         throw error;
       throw new Conflict(`this call is inside another that already holds '${key}'`);
     });
-    const [block, lost] = [new Block(grant), new AbortController()];
-    this.held.add(block);
-    // A grant from the queue lasts only seconds until its first renewal.
-    this.renewRegularly(grant, wait ? 0 : undefined, block.ended.signal).catch((error) => {
-      if (!block.ended.signal.aborted) lost.abort(error);
-    });
+    const { signal } = block.lost;
     let result;
     try {
       const fenced = new Map([...(blocks.getStore() ?? []), [this.scope(key), block]]);
-      result = await blocks.run(fenced, work, { token: grant.token, signal: lost.signal });
+      result = await blocks.run(fenced, work, { token: block.grant.token, signal });
     } catch (error) {
       await block.finishSaves();
-      await this.release(block).catch(() => undefined);
-      throw lost.signal.aborted ? lost.signal.reason : error;
+      await block.release().catch(() => undefined);
+      throw signal.aborted ? signal.reason : error;
     }
     await block.finishSaves();
-    await this.release(block); // the coordinator decides whether the claim has lasted
+    await block.release(); // the coordinator decides whether the claim has lasted
     for (const failure of block.failures.values()) throw failure;
     return result;
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([...this.held].map((block) => this.release(block)));
+    await Promise.allSettled([...this.held].map((block) => block.release()));
     await this.client.close();
   }
 
-  private release(block: Block): Promise<unknown> {
-    block.ended.abort();
-    this.held.delete(block);
-    return this.client.claimRelease(block.grant.pattern, { token: block.grant.token });
+  /** Nobody writes its key, so a run that loses its turn fails only if another overtakes it. */
+  private async takeTurn(thread: string, { wait, signal }: ThreadHoldOptions) {
+    const [key, own] = [`${thread}/turn`, running.getStore()?.turn];
+    if (own?.grant.pattern === key && !own.ended.signal.aborted) return; // this is one of its nodes
+    // A call that does not wait notices a stalled connection sooner.
+    for (const patience of [0, TURN_WAIT, wait ?? 0])
+      try {
+        return await this.claim(key, { wait: patience, ttl: TURN_TTL, signal });
+      } catch (error) {
+        if (error instanceof Denied || error instanceof Overloaded) return; // it may still write
+        if (!(error instanceof Conflict)) throw error;
+      }
+    const advice = "so nothing was saved; try again, or use hold() to wait longer";
+    throw new Conflict(`another run has not released '${key}', ${advice}`);
   }
 
-  /** Outlasts outages, and throws once the claim has ended. */
-  private async renewRegularly(
-    { pattern, token, ttl_ms: ttl }: GrantReply,
-    firstPause: number | undefined,
-    signal: AbortSignal,
-  ): Promise<never> {
-    const interval = Math.min(ttl / 3, RENEWAL_INTERVAL_MAX);
-    for (let pause = firstPause ?? interval; ;) {
-      await sleep(pause, undefined, { signal });
-      try {
-        await this.client.claimRenew(pattern, { token, signal });
-        pause = interval;
-      } catch (error) {
-        if (error instanceof Denied || error instanceof NotFound) throw error;
-        pause = RETRY_PAUSE;
-      }
-    }
+  private async claim(key: string, { wait, ttl, signal }: ThreadHoldOptions): Promise<Block> {
+    const grant = await this.client.claim(key, { wait, ttl, signal });
+    const block = new Block(grant, this.client, this.held);
+    void block.renewRegularly(!!wait);
+    return block;
   }
 
   private scope(key: string): string {

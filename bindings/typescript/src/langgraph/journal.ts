@@ -27,6 +27,7 @@ interface Entry {
 export class Journal {
   /** Each commit names it in the thread's key. */
   writer: string = randomUUID();
+  hasSaved = false;
   /** That key's version; undefined outside a run or an update. */
   private start: number | undefined;
   private entries: Entry[] = []; // oldest first

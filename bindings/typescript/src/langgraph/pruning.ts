@@ -32,11 +32,7 @@ export const keepLatest: Selector = (records) => {
  * Starts over if the thread is written meanwhile, and throws Conflict if that goes on. `abandoned`
  * has the ids of checkpoints that will not arrive if they have not yet.
  */
-export async function prune(
-  thread: Thread,
-  keep: Selector,
-  abandoned?: Set<string>,
-): Promise<void> {
+export async function prune(thread: Thread, keep: Selector, abandoned?: Set<string>) {
   for (let attempt = 1; ; attempt++) {
     try {
       const [version] = await thread.connection.versions(thread.key);
@@ -55,33 +51,21 @@ export async function prune(
 }
 
 /** Checkpoints come first and the newest of them first, so all that remain are whole. */
-async function unusedKeys(
-  thread: Thread,
-  keep: Selector,
-  abandoned?: Set<string>,
-): Promise<string[]> {
-  const { connection, folder } = thread;
-  const ownChunks = new WeakMap<ThreadRecord, Set<string>>();
+async function unusedKeys(thread: Thread, keep: Selector, abandoned?: Set<string>) {
   async function* readAll<Kind extends ThreadRecord>(glob: string) {
-    for await (const stored of connection.scan(folder + glob)) {
-      const own = new Set<string>();
-      const record = await thread.parse<Kind>(stored, own);
-      ownChunks.set(record, own);
-      yield { key: stored.key, record };
+    for await (const stored of thread.connection.scan(thread.folder + glob)) {
+      const own = new Set<string>(); // the chunks of the record itself
+      yield { ...(await thread.parse<Kind>(stored, own)), own, key: stored.key };
     }
   }
-  const used = new Set<string>();
-  async function use(record: ThreadRecord): Promise<void> {
-    for (const hash of ownChunks.get(record)!) used.add(hash);
+  const [used, unused] = [new Set<string>(), [] as string[]];
+  async function use(record: ThreadRecord & { own: Set<string> }): Promise<void> {
+    for (const hash of record.own) used.add(hash);
     for (const one of references(record)) await addUsedChunks(used, one, thread.fetchChunks);
   }
 
-  const namespaces = new Map<string, CheckpointRecord[]>();
-  for await (const { record } of readAll<CheckpointRecord>("checkpoint/*")) {
-    if (!namespaces.has(record.namespace)) namespaces.set(record.namespace, []);
-    namespaces.get(record.namespace)!.push(record);
-  }
-  const unused: string[] = [];
+  const checkpoints = await Array.fromAsync(readAll<CheckpointRecord>("checkpoint/*"));
+  const namespaces = Map.groupBy(checkpoints, ({ namespace }) => namespace);
   const keptIds = new Map<string, Set<string>>();
   for (const [namespace, records] of namespaces) {
     records.sort((a, b) => compareText(b.id, a.id));
@@ -89,14 +73,14 @@ async function unusedKeys(
     keptIds.set(namespace, kept);
     for (const record of records)
       if (kept.has(record.id)) await use(record);
-      else unused.push(thread.checkpointKey(namespace, record.id));
+      else unused.push(record.key);
   }
-  for await (const { key, record } of readAll("writes/*")) {
+  for await (const record of readAll("writes/*")) {
     // A task's writes can arrive before their checkpoint.
     const isEarly = compareText(record.id, namespaces.get(record.namespace)?.[0]?.id ?? "") > 0;
     if ((isEarly && !abandoned?.has(record.id)) || keptIds.get(record.namespace)?.has(record.id))
       await use(record);
-    else unused.push(key);
+    else unused.push(record.key);
   }
   for await (const key of thread.ownKeys("chunk/*"))
     if (!used.has(key.slice(key.lastIndexOf("/") + 1))) unused.push(key);

@@ -1,9 +1,6 @@
 // The JSON that a thread's keys hold. docs/internals/storage.md describes it.
 
 import type { Reference } from "./chunks.js";
-import { digest } from "./keys.js";
-
-const FORMAT = 1;
 
 export type Version = string | number;
 
@@ -38,15 +35,4 @@ export function references(record: ThreadRecord): Reference[] {
   if ("writes" in record) return record.writes.map(({ value }) => value);
   const values = Object.values(record.channels).flatMap(({ value }) => value ?? []);
   return [record.checkpoint, record.metadata, ...values];
-}
-
-/** It covers the end of the key, so a record cannot stand in for another. */
-export function withChecksum(key: string, text: string): string {
-  return `${FORMAT}:${digest(key.slice(key.lastIndexOf("/") + 1), text)}:${text}`;
-}
-
-/** The record's text, or undefined if the stored value is not what was written. */
-export function withoutChecksum(key: string, stored: unknown): string | undefined {
-  const text = typeof stored === "string" ? stored.replace(/^[^:]*:[^:]*:/, "") : "";
-  return stored === withChecksum(key, text) ? text : undefined;
 }

@@ -25,7 +25,7 @@ import { type ClientOptions, Denied, type Duration, Rejected, WaggleError } from
 import { Found, inOrder, type Loaded, newestKeys, putCheckpoint } from "./checkpoints.js";
 import { putWrites, readWrites, sortedKeys, type Write } from "./checkpoints.js";
 import { DamagedCheckpoint, type Typed } from "./chunks.js";
-import { Connection } from "./connection.js";
+import { Connection, type Keys } from "./connection.js";
 import type { HeldThread, Run, ThreadHoldOptions } from "./holds.js";
 import { Holds, isUpdating, withUpdate } from "./holds.js";
 import { compareText, keyName, textOf } from "./keys.js";
@@ -114,16 +114,20 @@ export class WaggleSaver extends BaseCheckpointSaver {
 
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
-    this.holds.bindRun(this.thread(config).key, config);
-    const run = this.holds.runOf(this.thread(config).key, config);
-    const { journal, namespace } = run;
-    const isUpdate = namespace === undefined && isUpdating();
+    const run = this.holds.bindRun(this.thread(config).key, config);
+    const isUpdate = run.namespace === undefined && isUpdating();
     run.isUpdate ||= isUpdate;
+    return run.track(this.readTuple(config, run, isUpdate));
+  }
+
+  private async readTuple(config: RunnableConfig, run: Run, isUpdate: boolean) {
+    const [{ journal, namespace }, thread] = [run, this.thread(config)];
     if (namespace === "" || isUpdate) {
-      const [thread, isFork] = [this.thread(config), !!getCheckpointId(config)];
+      const isFork = !!getCheckpointId(config);
+      await this.holds.awaitTurn(thread.key, config, run);
       await journal.begin(thread, isFork);
-      const keys = newestKeys(thread, namespaceOf(config), undefined, 1);
-      if (isFork) run.newest = (await keys[Symbol.asyncIterator]().next()).value ?? "";
+      if (isFork)
+        run.newest = (await newestKeys(thread, namespaceOf(config), 1).next()).value ?? "";
     }
     const result = await this.read(config, async (found) => {
       const loaded = await found.load();
@@ -137,25 +141,25 @@ export class WaggleSaver extends BaseCheckpointSaver {
       return tuple;
     });
     // A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
-    if (!result && namespace && (config.configurable.__pregel_resuming || !namespace.includes(":")))
-      await journal.checkNeverLost(this.thread(config));
+    if (
+      !result &&
+      namespace &&
+      (config.configurable!.__pregel_resuming || !namespace.includes(":"))
+    )
+      await journal.checkNeverLost(thread);
     return result;
   }
 
   /** Like LangGraph's own walk along the ancestors, but with a few requests for all. */
-  override async getDeltaChannelHistory({
-    config,
-    channels,
-  }: {
-    config: RunnableConfig;
-    channels: string[];
-  }): Promise<Record<string, ChannelHistory>> {
+  override async getDeltaChannelHistory(options: { config: RunnableConfig; channels: string[] }) {
+    const { config, channels } = options;
     const result = new Map<string, ChannelHistory>(channels.map((name) => [name, { writes: [] }]));
     if (channels.length > 0 && config.configurable?.thread_id !== undefined) {
       const read = (found: Found) => found.history(channels);
       const known = this.returned.get(config);
       const isSame = known && isDeepStrictEqual(config, configOf(known.record, known.record.id));
-      const history = (isSame && (await read(known))) || (await this.read(config, read));
+      const reading = async () => (isSame && (await read(known))) || this.read(config, read);
+      const history = await this.holds.runOf(this.thread(config).key, config).track(reading());
       for (const [name, seed] of history?.seeds ?? [])
         result.get(name)!.seed = await this.serde.loadsTyped(...seed);
       for (const write of await this.pending(history?.writes ?? []))
@@ -184,10 +188,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   /** Lists threads in a fixed order. To continue a listing, pass its last id as `after`. */
-  async *listThreads({
-    after,
-    limit = Infinity,
-  }: { after?: string; limit?: number } = {}): AsyncGenerator<ThreadInfo> {
+  async *listThreads({ after, limit = Infinity }: { after?: string; limit?: number } = {}) {
     const { connection } = this;
     const folder = `${connection.prefix}thread/`;
     const start = after === undefined ? undefined : this.thread(after).key;
@@ -197,7 +198,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
       if (name.includes("/")) continue; // it belongs to another prefix
       const id = textOf(name) ?? (await this.storedId(this.named(name)));
       if (id === undefined) continue;
-      yield { threadId: id, updatedAt: new Date(stored.committed_at!) };
+      yield { threadId: id, updatedAt: new Date(stored.committed_at!) } as ThreadInfo;
       if (--limit <= 0) return;
     }
   }
@@ -272,12 +273,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
     return configOf(head, head.id);
   }
 
-  async putWrites(
-    config: RunnableConfig,
-    writes: PendingWrite[],
-    task: string,
-    path = "",
-  ): Promise<void> {
+  async putWrites(config: RunnableConfig, writes: PendingWrite[], task: string, path = "") {
     const id = getCheckpointId(config);
     if (!id) throw new Rejected("putWrites() needs a checkpoint_id in config.configurable");
     await this.save(config, id, async (thread, run) => {
@@ -382,10 +378,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   /** Reads from the config's checkpoint, or from the latest if it names none. */
-  private async read<T>(
-    config: RunnableConfig,
-    read: (found: Found) => Promise<T | undefined>,
-  ): Promise<T | undefined> {
+  private async read<T>(config: RunnableConfig, read: (found: Found) => Promise<T | undefined>) {
     const [thread, namespace] = [this.thread(config), namespaceOf(config)];
     const id = getCheckpointId(config);
     // Repeats until no deletion or replacement comes between the reads.
@@ -395,7 +388,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
         found = await Found.at(thread, thread.checkpointKey(namespace, id));
         if (!found) return undefined;
       } else {
-        const keys = newestKeys(thread, namespace, undefined, 2);
+        const keys = newestKeys(thread, namespace, 2);
         const newest = await inOrder(this.connection, keys, this.named).next();
         found = newest.done ? undefined : newest.value;
         // Unlike a listing, exists() fails without the permission.
@@ -413,17 +406,14 @@ export class WaggleSaver extends BaseCheckpointSaver {
     return undefined;
   }
 
-  private async candidates(
-    config: RunnableConfig,
-    before: string | undefined,
-  ): Promise<Iterable<string> | AsyncIterable<string>> {
+  private async candidates(config: RunnableConfig, before?: string): Promise<Keys> {
     const { thread_id: id, checkpoint_ns: namespace, checkpoint_id } = config?.configurable ?? {};
     if (id === undefined) return sortedKeys(this.connection, `${this.connection.prefix}data/*/`);
     const thread = this.thread(config);
     if (!(await thread.exists())) return [];
     if (namespace === undefined) return sortedKeys(this.connection, thread.folder);
     if (checkpoint_id) return [thread.checkpointKey(namespace, checkpoint_id)];
-    return newestKeys(thread, namespace, before, 256);
+    return newestKeys(thread, namespace, 256, before);
   }
 
   private async matches(found: Found, filter: Record<string, unknown> = {}): Promise<boolean> {
@@ -459,12 +449,8 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   private pending(writes: Write[]): Promise<CheckpointPendingWrite[]> {
-    return Promise.all(
-      writes.map(async ({ task, channel, value }): Promise<CheckpointPendingWrite> => [
-        task,
-        channel,
-        await this.serde.loadsTyped(...value),
-      ]),
-    );
+    return Array.fromAsync(writes, async ({ task, channel, value }) => {
+      return [task, channel, await this.serde.loadsTyped(...value)];
+    });
   }
 }

@@ -5,16 +5,12 @@ import { randomUUID } from "node:crypto";
 import { Conflict, Denied, type Duration, type JsonObject, type KeyRecord } from "waggle-swarm";
 
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
-import { type Fetch, join, split, toBase64 } from "./chunks.js";
-import { type Connection, ignoreNotFound, versionOf } from "./connection.js";
+import { type Fetch, join, split } from "./chunks.js";
+import { type Connection, ignoreNotFound, type Keys, versionOf } from "./connection.js";
 import { digest, ordered } from "./keys.js";
-import {
-  type CheckpointRecord,
-  type ThreadRecord,
-  withChecksum,
-  withoutChecksum,
-} from "./records.js";
+import type { CheckpointRecord, ThreadRecord } from "./records.js";
 
+const FORMAT = 1;
 const ATTEMPTS = 100;
 const GROUP_BYTES = 384 * 1024; // a group holds 512 KiB, with its keys
 const GROUP_KEYS = 250;
@@ -30,13 +26,14 @@ export type Loss = "expired" | "deleted" | "unknown";
 /** What a thread needs from the run that writes it. */
 interface WritingRun {
   failure: unknown;
+  readonly isUpdate: boolean;
   readonly block?: { grant: { token: number } };
   readonly journal: {
     readonly writer: string;
+    hasSaved: boolean;
     isOvertaken(version: number, writer: string | undefined): boolean;
     markLost(cause: () => Promise<Loss>): Promise<void>;
   };
-  check(): void;
 }
 
 /** What exists for as long as the thread's key and its generation key have these versions. */
@@ -66,15 +63,10 @@ export class KnownThreads {
   private readonly threads = new Map<string, Known>(); // the least recently used first
 
   use(name: string): Known {
-    const known = this.threads.get(name) ?? {
-      version: 0,
-      generation: 0,
-      chunks: new Set(),
-      lastWrite: Promise.resolve(),
-    };
+    const unknown = { version: 0, generation: 0, lastWrite: Promise.resolve() };
+    const known = this.threads.get(name) ?? { ...unknown, chunks: new Set() };
     this.threads.delete(name);
-    let total = 0;
-    for (const { chunks } of this.threads.values()) total += chunks.size;
+    let total = this.threads.values().reduce((sum, { chunks }) => sum + chunks.size, 0);
     for (const [oldest, { chunks }] of this.threads) {
       if (total <= CACHED_CHUNKS_MAX && this.threads.size < CACHED_THREADS_MAX) break;
       this.threads.delete(oldest);
@@ -143,8 +135,9 @@ export class Thread {
   /** Adds the chunks of the record itself, if it has any, to `used`. */
   async parse<Kind extends ThreadRecord>(stored: KeyRecord, used?: Set<string>): Promise<Kind> {
     checkUnsealed(stored);
-    const text = withoutChecksum(stored.key, stored.value);
-    if (text === undefined) throw this.damaged(stored.key, "has changed");
+    const text = String(stored.value).replace(/^[^:]*:[^:]*:/, "");
+    if (stored.value !== withChecksum(stored.key, text))
+      throw this.damaged(stored.key, "has changed");
     const record = JSON.parse(text);
     if (!record.packed) return record;
     if (used) await addUsedChunks(used, record.packed, this.fetchChunks);
@@ -158,11 +151,12 @@ export class Thread {
     const run = this.runOf(this.key);
     const write = async () => {
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-        run.check();
+        if (run.failure) throw run.failure;
         try {
           if (!known.version || run.journal.isOvertaken(known.version, known.writer))
             await this.survey(known);
-          return await this.send(await prepare(known), known);
+          await this.send(await prepare(known), known);
+          return void (run.journal.hasSaved = true);
         } catch (error) {
           known.version = 0; // also so that the next write frees expired threads
           if (error instanceof Conflict) continue;
@@ -177,10 +171,11 @@ export class Thread {
 
   /** write() does not retry a run that has failed. */
   refuseOvertaken(run: WritingRun): never {
-    run.failure = new Conflict(
-      `thread '${this.name}' was written by another run or an update meanwhile; try again, and ` +
-        "use hold() to make runs take turns",
-    );
+    const problem = `thread '${this.name}' was written by another run or an update meanwhile`;
+    run.failure =
+      run.journal.hasSaved && !run.isUpdate && run.journal.writer !== "fork"
+        ? new Denied(`${problem}; this run's earlier steps are saved, so do not repeat its input`)
+        : new Conflict(`${problem}; try again, and use hold() to make runs take turns`);
     throw run.failure;
   }
 
@@ -220,10 +215,7 @@ export class Thread {
   }
 
   /** In order. These commits hold only deletions, which a full swarm still takes. */
-  async deleteKeys(
-    keys: Iterable<string> | AsyncIterable<string>,
-    dependsOn?: Record<string, number>,
-  ): Promise<void> {
+  async deleteKeys(keys: Keys, dependsOn?: Record<string, number>): Promise<void> {
     const entries: JsonObject[] = [];
     const flush = () => this.commit(entries.splice(0), dependsOn).catch(ignoreNotFound);
     for await (const key of keys)
@@ -232,9 +224,9 @@ export class Thread {
   }
 
   private damaged(key: string, problem: string): DamagedCheckpoint {
+    const advice = "restore the key from its history, or delete the thread";
     return new DamagedCheckpoint(
-      `thread '${this.name}' is damaged: '${key}' ${problem}; restore the key from its history, ` +
-        "or delete the thread",
+      `thread '${this.name}' is damaged: '${key}' ${problem}; ${advice}`,
     );
   }
 
@@ -284,9 +276,8 @@ export class Thread {
       version = generation = await this.commit(entries);
       writer = run.journal.writer;
     }
-    const chunks = new Set<string>();
-    for await (const key of this.ownKeys("chunk/*"))
-      chunks.add(key.slice(key.lastIndexOf("/") + 1));
+    const keys = await Array.fromAsync(this.ownKeys("chunk/*"));
+    const chunks = new Set(keys.map((key) => key.slice(this.chunkKey("").length)));
     Object.assign(known, { version, generation, writer, chunks, lastCheckpoint: undefined });
   }
 
@@ -304,7 +295,7 @@ export class Thread {
         this.hasLooseChunks = true;
       }
       const chunkKey = this.chunkKey(hash);
-      entries.push({ op: "put", key: chunkKey, base64: toBase64(chunk) });
+      entries.push({ op: "put", key: chunkKey, base64: chunk.toBase64() });
       size += chunk.length + chunkKey.length;
     }
     const condition: JsonObject = ifVersion === undefined ? {} : { if_version: ifVersion };
@@ -340,12 +331,15 @@ export class Thread {
         stale_token: "this run no longer holds it",
       }[error.reason ?? ""];
       if (!cause) throw error;
-      throw new Denied(
-        `cannot write thread '${this.name}': ${cause} (${error.message})`,
-        error.reply,
-      );
+      const problem = `cannot write thread '${this.name}'`;
+      throw new Denied(`${problem}: ${cause} (${error.message})`, error.reply);
     }
   }
+}
+
+/** It covers the end of the key, so a record cannot stand in for another. */
+function withChecksum(key: string, text: string): string {
+  return `${FORMAT}:${digest(key.slice(key.lastIndexOf("/") + 1), text)}:${text}`;
 }
 
 function checkUnsealed({ key, type }: KeyRecord): void {
