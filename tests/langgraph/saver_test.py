@@ -171,6 +171,11 @@ class GraphTest(SaverCase):
         result = asyncio.run(graph(self.opened()).ainvoke(Command(resume="yes"), CONFIG))
         self.assertEqual(result["messages"], [*range(20), *range(20), "yes"])
 
+    def test_the_saver_takes_no_uuid_from_a_program_that_fixes_their_sequence(self):
+        with mock.patch("uuid.uuid4", side_effect=AssertionError):
+            put(self.saver, "1", "value")
+        self.assertEqual(latest(self.saver), "value")
+
     def test_forks_of_one_checkpoint_keep_their_own_values(self):
         graph = one_step(self.saver)
         graph.invoke({"messages": ["root"]}, CONFIG)

@@ -1,6 +1,6 @@
 """What a run needs to be resumed, kept in memory because its thread can expire during a node."""
 
-import uuid
+import secrets
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Literal
@@ -34,7 +34,7 @@ class Journal:
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
         self.has_saved = False
-        self.writer = uuid.uuid4().hex  # each commit names it in the thread's key
+        self.writer = secrets.token_hex(16)  # each commit names it in the thread's key
         self._start: int | None = None  # that key's version; None outside a run or an update
 
     def begin(self, connection: Connection, thread_key: str, is_fork: bool) -> None:

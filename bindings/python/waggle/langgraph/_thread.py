@@ -5,8 +5,8 @@ import itertools
 import json
 import os
 import re
+import secrets
 import threading
-import uuid
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
@@ -228,7 +228,7 @@ class Thread:
             self._free_expired()
         if not version or not generation:
             entries = [self._touch(version),
-                       {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
+                       {"op": "put", "key": self.generation_key, "value": secrets.token_hex(16)}]
             if not version:
                 run.journal.mark_lost(self._why_absent)
                 self.clear()
@@ -269,7 +269,7 @@ class Thread:
 
     def _touch(self, version: int) -> dict[str, Any]:
         """Each commit changes the thread's key, so a claim on that key fences them all."""
-        value = f"{self._run_of(self.key).journal.writer}:{uuid.uuid4().hex}"
+        value = f"{self._run_of(self.key).journal.writer}:{secrets.token_hex(16)}"
         return {"op": "put", "key": self.key, "value": value, "if_version": version,
                 "ttl": self.ttl}
 
