@@ -271,6 +271,14 @@ void ScheduleService::restore() {
   const auto take = [this](const std::string& name, StoredSchedule row) {
     row.name = name;
     row.swarm = ledger_.id();
+    // Release 0.6.0 could store an arbitrary due time. A real one is not later than the clock has
+    // ever been, even if that was set back since.
+    const auto latest = static_cast<std::int64_t>(step_.clock().last().millis());
+    if (row.period_start_wall_millis >
+        std::max({latest, row.last_wall_millis, step_.wall_millis()}) + kHarmlessSetbackMillis) {
+      row.period_start_wall_millis = row.last_wall_millis;
+      row.served_local_millis = 0;
+    }
     if (records_.contains(name))
       records_.at(name).progress = std::move(row);
     else

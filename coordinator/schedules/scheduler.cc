@@ -19,7 +19,6 @@ namespace {
 // A faster schedule does not sync the store for every run, unless the outcome changes.
 constexpr std::int64_t kStoreIntervalMillis = 1'000;
 constexpr std::int64_t kShortestSleepMillis = 1'000;
-constexpr std::int64_t kHarmlessSetbackMillis = 60'000;
 constexpr std::size_t kStoredTextBytes = 512;
 constexpr Millis kRefusedTaskDelay{1'000};
 constexpr std::int64_t kClockNoiseMillis = 2;
@@ -105,7 +104,7 @@ Scheduler::Timer Scheduler::make_timer(const std::shared_ptr<const Schedule>& sc
 
 void Scheduler::change_timer(Timer& timer, const std::shared_ptr<const Schedule>& schedule,
                              Instant now, std::int64_t wall_millis) {
-  if (timer.on_wall_clock()) timer.follow_wall_clock(now, wall_millis);
+  if (timer.info.paused) timer.skip_missed(now, wall_millis);
   const StoredSchedule stored = timer.store(now, wall_millis);
   const Timer before = std::exchange(timer, make_timer(schedule, &stored));
   timer.info.added = true;
@@ -113,10 +112,9 @@ void Scheduler::change_timer(Timer& timer, const std::shared_ptr<const Schedule>
   timer.info.running = before.info.running;
   timer.serving = before.serving;
   if (!timer.on_wall_clock()) return timer.begin(now, wall_millis);
-  timer.follow_wall_clock(now, wall_millis);
-  if (!timer.rhythm_changed || before.backlog.empty()) return;
   timer.backlog = before.backlog;
-  timer.due = now;
+  timer.dropped = before.dropped;
+  timer.follow_wall_clock(now, wall_millis);
 }
 
 void Scheduler::apply(const SwarmId& swarm, const ScheduleRecords& records, Instant now,
@@ -173,7 +171,7 @@ void Scheduler::Timer::skip_missed(Instant now, std::int64_t wall_millis) {
   }
   if (!zone) period_start = std::max(period_start.value_or(0), wall_millis);
   follow_wall_clock(now, wall_millis);
-  if (!backlog.empty()) mark_served(std::exchange(backlog, {}).back());
+  if (!backlog.empty()) mark_served(backlog.size());
   follow_wall_clock(now, wall_millis);
 }
 
@@ -186,16 +184,23 @@ void Scheduler::Timer::note_run(std::string_view outcome, std::string text,
   info.last_text = std::move(text);
 }
 
+std::int64_t Scheduler::Timer::last_due() const {
+  return backlog.empty() ? *period_start : std::max(*period_start, backlog.back());
+}
+
 std::int64_t Scheduler::Timer::wall_time_after(std::int64_t wall_millis) const {
   const std::int64_t every = info.schedule.every_millis;
   return cron ? cron->next_after(wall_millis, served_local)
-              : wall_millis + every - (wall_millis - *period_start) % every;
+              : wall_millis + every - (wall_millis - last_due()) % every;
 }
 
-void Scheduler::Timer::mark_served(std::int64_t due_wall_millis) {
-  period_start = std::max(*period_start, due_wall_millis);
+void Scheduler::Timer::mark_served(std::size_t count) {
+  const std::int64_t served = backlog[count - 1];
+  backlog.erase(backlog.begin(), backlog.begin() + static_cast<std::ptrdiff_t>(count));
+  dropped = false;
+  period_start = std::max(*period_start, served);
   served_local =
-      std::max<std::int64_t>(TimeZone::find(info.schedule.time_zone)->to_local(due_wall_millis), 0);
+      std::max<std::int64_t>(TimeZone::find(info.schedule.time_zone)->to_local(served), 0);
 }
 
 // Looks back twice as far each time, so that the work does not grow with the length of an outage.
@@ -203,18 +208,19 @@ void Scheduler::Timer::fill_backlog(std::int64_t wall_millis) {
   const std::size_t most = info.schedule.overlap ? limits::kScheduleBacklog : 1;
   const std::int64_t earliest = upcoming - 1;
   std::vector<std::int64_t> found;
-  for (std::int64_t from = wall_millis; from > earliest && found.size() < most;) {
+  for (std::int64_t from = wall_millis; from > earliest && found.size() <= most;) {
     from = std::max(from - (wall_millis - from) - kShortestScheduleMillis, earliest);
     found.clear();
     for (upcoming = wall_time_after(from); upcoming <= wall_millis;
          upcoming = wall_time_after(upcoming))
       found.push_back(upcoming);
   }
-  backlog.insert(backlog.end(), found.begin(), found.end());
-  while (backlog.size() > most) backlog.pop_front();
+  backlog.append_range(found);
+  for (; backlog.size() > most; dropped = true) backlog.pop_front();
 }
 
 void Scheduler::Timer::follow_wall_clock(Instant now, std::int64_t wall_millis) {
+  const bool was_due = due && !backlog.empty();
   if (!due) {
     if (!period_start) period_start = wall_millis;
     // A new cron expression has missed nothing. A new interval counts from the last due time, and
@@ -222,10 +228,10 @@ void Scheduler::Timer::follow_wall_clock(Instant now, std::int64_t wall_millis) 
     if (rhythm_changed)
       period_start = std::max(*period_start, wall_millis - info.schedule.every_millis);
     if (!zone) return;
-    upcoming = wall_time_after(*period_start);
+    upcoming = wall_time_after(last_due());
   }
-  if (backlog.empty()) due = now + Millis{std::max<std::int64_t>(upcoming - wall_millis, 0)};
-  if (upcoming <= wall_millis) fill_backlog(wall_millis);
+  fill_backlog(wall_millis);
+  if (!was_due) due = backlog.empty() ? now + Millis{upcoming - wall_millis} : now;
 }
 
 void Scheduler::Timer::begin(Instant now, std::int64_t wall_millis) {
@@ -325,7 +331,7 @@ std::vector<Scheduler::DueTask> Scheduler::due_tasks(Instant now, std::int64_t w
   for (const auto& [index, timer] : timers_)
     if (timer.info.adds_tasks() && timer.next_start() <= now)
       tasks.push_back({index, scheduled_task_id(timer.info.schedule.name, timer.backlog.front()),
-                       timer.backlog.front() > timer.wall_time_after(*timer.period_start)});
+                       timer.dropped});
   return tasks;
 }
 
@@ -337,9 +343,7 @@ void Scheduler::finish_task(std::size_t index, std::string_view outcome, std::st
   timer.note_run(outcome, std::move(text), wall_millis);
   timer.due = refused ? now + kRefusedTaskDelay : now;
   wake_.reset();
-  if (refused) return;
-  timer.mark_served(timer.backlog.front());
-  timer.backlog.pop_front();
+  if (!refused) timer.mark_served(1);
 }
 
 void Scheduler::forget_texts() {

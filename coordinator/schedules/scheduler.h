@@ -37,6 +37,9 @@ struct ScheduleRecord {
 };
 using ScheduleRecords = std::map<std::string, ScheduleRecord>;  // by name
 
+// A last due time may lie this far in the future before its schedule counts as suspended.
+inline constexpr std::int64_t kHarmlessSetbackMillis = 60'000;
+
 [[nodiscard]] std::string requested_task_id(const std::string& name, Revision request);
 
 class Scheduler {
@@ -90,22 +93,25 @@ class Scheduler {
     std::optional<Cron> cron = {};
     Status zone = {};             // fails if the system lacks the time zone; `due` then stays empty
     bool rhythm_changed = false;  // since it was stored
-    // On the wall clock: the due times that have come, and the one after them.
+    // On the wall clock: the due times that have come and are not served, and the one after them.
+    // Invariant: upcoming == wall_time_after(last_due()). Serving a time changes neither side.
     std::deque<std::int64_t> backlog = {};
     std::int64_t upcoming = 0;
+    bool dropped = false;           // due times before the backlog's first got no run
     std::int64_t served_local = 0;  // see StoredSchedule
     // Requests for a run by hand: the last one, the one that is running, and the last completed.
     Revision request = {}, serving = {}, served_request = {};
     Instant stored_at = {};
 
     [[nodiscard]] bool on_wall_clock() const { return cron || info.adds_tasks(); }
+    [[nodiscard]] std::int64_t last_due() const;  // served or not; an interval counts from it
     [[nodiscard]] std::int64_t wall_time_after(std::int64_t wall_millis) const;
     [[nodiscard]] bool is_requested() const { return request && request != served_request; }
     // Continues with the first due time after now.
     void skip_missed(Instant now, std::int64_t wall_millis);
     void note_run(std::string_view outcome, std::string text, std::int64_t wall_millis);
     [[nodiscard]] StoredSchedule store(Instant now, std::int64_t wall_millis);
-    void mark_served(std::int64_t due_wall_millis);
+    void mark_served(std::size_t count);  // the first due times of the backlog
     void fill_backlog(std::int64_t wall_millis);
     void follow_wall_clock(Instant now, std::int64_t wall_millis);
     void begin(Instant now, std::int64_t wall_millis);

@@ -157,6 +157,45 @@ BOOST_AUTO_TEST_CASE(a_change_keeps_a_due_time_whose_task_was_refused) {
   BOOST_TEST(bench.starts(kFirst));
 }
 
+BOOST_AUTO_TEST_CASE(a_schedule_that_was_changed_while_paused_continues_with_its_new_interval) {
+  TaskBench bench;
+  define(bench, 1'000);
+  BOOST_TEST(bench.put_json("a", "~task/schedule/poll", kPauseReport).changed);
+  bench.wait(1'500);
+  define(bench, 2'000);
+  BOOST_TEST(bench.put_json("a", "~task/schedule/poll", kResumeReport).changed);
+  for (int i = 0; i < 4; ++i) bench.wait(500);
+  BOOST_TEST(bench.core.gauges().schedules.at(0).runs == 1U);
+  BOOST_TEST(bench.starts(kThird));
+}
+
+BOOST_AUTO_TEST_CASE(a_stored_due_time_that_the_clock_never_showed_is_discarded) {
+  TaskBench before;
+  define(before, 1'000);
+  before.wait(1'000);
+  const auto restarted_with = [&](std::int64_t due_time, std::uint64_t latest_commit) {
+    CoordinatorState state = before.stored();
+    state.swarms.at(0).floor_hlc = Hlc::of(latest_commit, 0);
+    std::string& progress = state.aux.emplace_back(*before.rows<AuxRow>().at(0)).value;
+    ByteReader in("progress", progress);
+    ByteWriter out;
+    for (int field = 0; field < 2; ++field) {  // the due time in UTC and in the schedule's zone
+      std::ignore = in.signed_number();
+      out.signed_number(due_time);
+    }
+    out.raw(in.take(in.remaining()));
+    progress = out.take();
+    TaskBench bench(CoreBench::defaults(), state);
+    bench.pass(2'000);
+    return bench.core.gauges().schedules.at(0);
+  };
+  for (const std::int64_t damaged : {1'100'000L, 1L << 47, 1L << 62, INT64_MAX}) {
+    const ScheduleInfo info = restarted_with(damaged, 0);
+    BOOST_TEST((info.runs == 2U && info.next_wall_millis == 1'003'000), damaged);
+  }
+  BOOST_TEST(restarted_with(1'100'000, 1'100'000).last_outcome == "suspended");
+}
+
 BOOST_AUTO_TEST_CASE(a_removal_cancels_the_waiting_tasks_and_names_the_others) {
   TaskBench bench;
   define(bench, 1'000);
