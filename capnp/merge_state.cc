@@ -5,8 +5,7 @@
 namespace waggle::codec {
 namespace {
 
-void write_share(wire::OfferedTotal::Builder to,
-                 const decltype(MergeState::shares)::value_type& share) {
+void write_share(wire::OfferedTotal::Builder to, MergeState::Shares::const_reference share) {
   to.setPath(share.first.first);
   to.setAgent(text_of(share.first.second));
   to.setTotal(share.second.total);
@@ -45,7 +44,7 @@ MergeState read(wire::MergeState::Reader from) {
   for (const auto share : from.getShares())
     shares.push_back({{share.getPath(), read_agent(share.getAgent())},
                       {share.getTotal(), share.getRun(), share.getRefused()}});
-  state.shares.merge(std::move(shares));
+  state.set_shares(std::move(shares));
   for (const auto stamp : from.getStamps()) state.stamps[stamp.getPath()] = {stamp.getNumber()};
   state.clock = read_clock(from.getClock());
   return state;

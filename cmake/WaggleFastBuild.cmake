@@ -14,7 +14,7 @@ function(waggle_precompile name)
   target_compile_options(${name} PRIVATE ${arg_OPTIONS})
   target_precompile_headers(${name} PRIVATE
     <algorithm> <array> <atomic> <charconv> <chrono> <cmath> <condition_variable> <cstdint>
-    <cstring> <deque> <expected> <filesystem> <fstream> <functional> <limits> <map> <memory> <mutex>
+    <cstring> <deque> <expected> <filesystem> <flat_map> <fstream> <functional> <limits> <map> <memory> <mutex>
     <optional> <ranges> <set> <span> <sstream> <string> <string_view> <thread> <tuple>
     <unordered_map> <unordered_set> <utility> <variant> <vector> <fmt/format.h> ${arg_HEADERS})
 endfunction()
@@ -42,6 +42,8 @@ if(WAGGLE_FAST_BUILD)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # GCC does not collect garbage until its heap reaches 1 GiB.
     add_compile_options(--param=ggc-min-heapsize=1048576)
+    # Huge pages save a twentieth of its time.
+    list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
     # Most of what -O1 gains comes from inlining. These passes take a quarter of its compile time.
     add_compile_options(
       -fno-inline-functions-called-once -fno-ipa-modref -fno-ipa-profile -fno-ipa-reference
@@ -57,7 +59,7 @@ if(WAGGLE_FAST_BUILD)
     if(WAGGLE_CCACHE)
       # Without both settings ccache skips every source that uses a precompiled header.
       add_compile_options(-fpch-preprocess)
-      list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros
+      list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 1 CCACHE_SLOPPINESS=pch_defines,time_macros
         CCACHE_DEPEND=1)  # a miss does not run the preprocessor twice
     endif()
   endif()

@@ -49,6 +49,24 @@ Amount MergeState::share_of(PathHash path, const AgentId& agent) const {
   return part(path) + Amount::of_fraction(fraction % Amount::kScale);
 }
 
+void MergeState::set_shares(std::vector<Shares::value_type> changes) {
+  if (!std::ranges::is_sorted(changes, {}, &Shares::value_type::first))
+    std::ranges::stable_sort(changes, {}, &Shares::value_type::first);
+  Shares added;
+  auto next = shares.begin();
+  for (auto& [owner, share] : changes) {
+    while (next != shares.end() && next->first < owner) ++next;
+    if (next != shares.end() && next->first == owner)
+      next->second = share;
+    else
+      added.insert_or_assign(added.end(), std::move(owner), share);
+  }
+  if (shares.empty())
+    shares = std::move(added);
+  else if (!added.empty())
+    shares.insert(std::sorted_unique, added.begin(), added.end());
+}
+
 std::size_t MergeState::bytes() const {
   std::size_t total = size_of(clock) + kMergeEntryBytes * stamps.size();
   for (const auto& [owner, share] : shares) total += kMergeEntryBytes + owner.second.value().size();
@@ -77,17 +95,15 @@ MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value) {
       std::ranges::none_of(state->stamps, stamp_is_gone))
     return state;
   MergeState kept = *state;
-  kept.shares.erase_if(share_is_gone);
+  std::erase_if(kept.shares, share_is_gone);
   std::erase_if(kept.stamps, stamp_is_gone);
   return share_state(std::move(kept));
 }
 
 MergeStatePtr after_deletion(const MergeStatePtr& state, const Value& value) {
   if (!state || !is_counter(type_of(value))) return nullptr;
-  std::vector<MergeState::Shares::value_type> shares(state->shares.begin(), state->shares.end());
-  for (auto& [owner, share] : shares) share.refused = OfferedTotal::kDeleted;
-  MergeState kept;
-  kept.shares.merge(std::move(shares));
+  MergeState kept{state->shares, {}, {}};
+  for (auto [owner, share] : kept.shares) share.refused = OfferedTotal::kDeleted;
   return share_state(std::move(kept));
 }
 

@@ -5,13 +5,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <flat_map>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
-#include "base/collections/flat_map.h"
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "crdt/value.h"
@@ -46,12 +47,14 @@ struct OfferedTotal {
 };
 
 struct MergeState {
-  using Shares = FlatMap<std::pair<PathHash, AgentId>, OfferedTotal>;
+  using Shares = std::flat_map<std::pair<PathHash, AgentId>, OfferedTotal>;
   Shares shares;
   // When a field was last observed, where the record's own timestamps do not tell.
   std::map<PathHash, Hlc> stamps;
   VectorClock clock;
 
+  // Inserts or replaces, in linear time. Of two changes of one share, the later counts.
+  void set_shares(std::vector<Shares::value_type> changes);
   [[nodiscard]] bool empty() const { return shares.empty() && stamps.empty() && clock.empty(); }
   [[nodiscard]] std::size_t bytes() const;  // what counts against limits::kMergeStateBytes
   // Joins the floor and the fraction of a share. 0 if the agent has none.

@@ -16,26 +16,27 @@ constexpr std::uint8_t kKeepsClock = 4;
 constexpr std::uint8_t kHasRuns = 8;
 
 using ShareEntry = MergeState::Shares::value_type;
+using SharePlace = MergeState::Shares::const_iterator;
 
 // Returns nothing if a share of `base` is gone.
-std::optional<std::vector<const ShareEntry*>> changed_shares(const MergeState::Shares& base,
+std::optional<std::vector<SharePlace>> changed_shares(const MergeState::Shares& base,
                                                              const MergeState::Shares& shares) {
-  std::vector<const ShareEntry*> changed;
+  std::vector<SharePlace> changed;
   auto old = base.begin();
-  for (const ShareEntry& share : shares) {
-    const bool known = old != base.end() && old->first == share.first;
-    if (!known || old->second != share.second) changed.push_back(&share);
+  for (auto share = shares.begin(); share != shares.end(); ++share) {
+    const bool known = old != base.end() && old->first == share->first;
+    if (!known || old->second != share->second) changed.push_back(share);
     if (known) ++old;
   }
   if (old != base.end()) return std::nullopt;
   return changed;
 }
 
-void write_shares(ByteWriter& out, const std::vector<const ShareEntry*>& shares, bool with_runs) {
+void write_shares(ByteWriter& out, const std::vector<SharePlace>& shares, bool with_runs) {
   for (auto first = shares.begin(); first != shares.end();) {
     const PathHash path = (*first)->first.first;
     const auto end = std::find_if(
-        first, shares.end(), [path](const ShareEntry* one) { return one->first.first != path; });
+        first, shares.end(), [path](SharePlace one) { return one->first.first != path; });
     out.number(static_cast<std::uint64_t>(end - first));
     out.number(path);
     for (std::string_view last; first != end; last = (*first++)->first.second.value()) {
@@ -81,14 +82,14 @@ void read_next_name(ByteReader& in, std::string& last) {
 void write_merge_state(ByteWriter& out, const MergeState& state, const MergeState* base) {
   // Stops compiling when MergeState gains a field.
   const auto& [shares, stamps, clock] = state;
-  std::optional<std::vector<const ShareEntry*>> changed;
+  std::optional<std::vector<SharePlace>> changed;
   if (base != nullptr) changed = changed_shares(base->shares, shares);
   const bool keeps_stamps = base != nullptr && base->stamps == stamps;
   const bool keeps_clock = base != nullptr && base->clock == clock;
   const std::uint8_t kept = (changed ? kKeepsShares : 0) | (keeps_stamps ? kKeepsStamps : 0) |
                             (keeps_clock ? kKeepsClock : 0);
   if (!changed) changed = changed_shares({}, shares);
-  const bool with_runs = std::ranges::any_of(*changed, [](const ShareEntry* one) {
+  const bool with_runs = std::ranges::any_of(*changed, [](SharePlace one) {
     return one->second != OfferedTotal{one->second.total};
   });
   out.u8(kept | (with_runs ? kHasRuns : 0));
@@ -117,7 +118,7 @@ MergeState read_merge_state(ByteReader& in, const MergeState* base) {
     if ((kept & kKeepsStamps) != 0) state.stamps = base->stamps;
     if ((kept & kKeepsClock) != 0) state.clock = base->clock;
   }
-  state.shares.merge(read_shares(in, (kept & kHasRuns) != 0));
+  state.set_shares(read_shares(in, (kept & kHasRuns) != 0));
   for (std::size_t left = (kept & kKeepsStamps) != 0 ? 0 : in.count(16); left > 0; --left) {
     const PathHash path = in.fixed64();
     state.stamps[path] = {in.fixed64()};

@@ -75,7 +75,7 @@ RecordPtr hand_over_shares(const Record* current, const std::vector<RoundInput>&
     return number != 0 && last - number >= kEarlierRunsKept;
   });
   MergeState state{{}, current->merge_state->stamps, current->merge_state->clock};
-  state.shares.merge(std::move(shares));
+  state.set_shares(std::move(shares));
   auto record = std::make_shared<Record>(*current);
   record->merge_state = share_state(std::move(state));
   return record;

@@ -61,7 +61,7 @@ MergeState state_for_replay(const MergeState& state, const std::vector<ReceiptIn
   for (const auto& share : state.shares)
     if (has_offered(share)) totals.push_back({share.first, {share.second.total}});
   MergeState kept{{}, state.stamps, state.clock};
-  kept.shares.merge(std::move(totals));
+  kept.set_shares(std::move(totals));
   return kept;
 }
 

@@ -75,7 +75,7 @@ Result<RecordPtr> with_later_shares(ClientExecutor& executor, const RecordPtr& o
   for (const auto& [path, counter] : *kept)
     shares.insert(shares.end(), counter.shares.begin(), counter.shares.end());
   MergeState state;
-  state.shares.merge(std::move(shares));
+  state.set_shares(std::move(shares));
   auto record = std::make_shared<Record>(*old);
   record->merge_state = share_state(std::move(state));
   return attach_shares(record);

@@ -69,7 +69,7 @@ Result<MergeStatePtr> read_shares(const Metadata& metadata) {
     shares.push_back({{path, agent}, {in.signed_number()}});
   }
   MergeState state;
-  state.shares.merge(std::move(shares));
+  state.set_shares(std::move(shares));
   if (const Status whole = in.finish(); !whole) return std::unexpected(whole.error());
   if (state.bytes() > limits::kMergeStateBytes)
     return failed(Code::kRejected, "counter shares: there are more than a key can hold");

@@ -74,9 +74,9 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
   const Value* const value = current != nullptr && current->live() ? &*current->value : nullptr;
   Join join;
   join.state = state_to_join(type, current);
-  MergeState::Shares& shares = join.state.shares;
+  const MergeState::Shares& shares = join.state.shares;
   // Any other path holds the fraction of a share.
-  if (!shares.empty() && std::prev(shares.end())->first.first != kRootPath) return std::nullopt;
+  if (!shares.empty() && shares.keys().back().first != kRootPath) return std::nullopt;
   std::vector<MergeState::Shares::value_type> changed;
   changed.reserve(inputs.size());
   std::int64_t sum = 0;
@@ -92,7 +92,7 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
                            ? next
                            : shares.find({kRootPath, agent});
     const OfferedTotal* const held = share != shares.end() ? &share->second : nullptr;
-    if (held != nullptr) next = std::next(share);
+    if (held != nullptr) next = share + 1;
     const TotalEffect effect = effect_of_total(inputs[i], held, held && *total < held->total);
     const bool replaces = held != nullptr && effect == TotalEffect::kReplaces;
     const std::int64_t before = replaces ? held->total : 0;
@@ -110,7 +110,7 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
   join.value = type == ValueType::kCounter ? with_sum<Counter>(value, sum)
                                            : with_sum<GrowCounter>(value, sum);
   if (!join.value) return std::nullopt;
-  shares.merge(std::move(changed));
+  join.state.set_shares(std::move(changed));
   return join;
 }
 

@@ -392,7 +392,7 @@ Join join_typed(ValueType type, const Record* current, const std::vector<RoundIn
       join.repeated.push_back(static_cast<std::size_t>(input - inputs.data()));
   }
   std::ranges::sort(join.repeated);
-  join.state.shares.merge(std::move(new_shares));
+  join.state.set_shares(std::move(new_shares));
   return join;
 }
 
@@ -404,11 +404,10 @@ Join try_typed(const Record& current, const RoundInput& input, Revision revision
   OfferJoiner joiner(join, state, shares, input, dot, SetObjects::kAsObjects);
   if (auto joined = joiner.run(type_of(*current.value)); !joined)
     join.unused.push_back(std::move(joined.error()));
-  std::erase_if(
-      shares, [&](const auto& one) { return state.shares.find(one.first) != state.shares.end(); });
+  std::erase_if(shares, [&](const auto& one) { return state.shares.contains(one.first); });
   std::erase_if(join.state.stamps,
                 [&](const auto& one) { return state.stamps.contains(one.first); });
-  join.state.shares.merge(std::move(shares));
+  join.state.set_shares(std::move(shares));
   return join;
 }
 

@@ -17,7 +17,8 @@ MergeState changed_at_random(MergeState state, Prng& random) {
                   AgentId("agent-" + std::to_string(random.below(20)))}] = {
         static_cast<std::int64_t>(random.next()) >> random.below(64),
         random.chance(1, 3) ? random.next() : 0, random.chance(1, 9) ? random.next() : 0};
-  if (random.chance(1, 5)) state.shares.erase_if([&](const auto&) { return random.chance(1, 3); });
+  if (random.chance(1, 5))
+    std::erase_if(state.shares, [&](const auto&) { return random.chance(1, 3); });
   if (random.chance(1, 3)) state.stamps[random.below(3)] = Hlc{random.next()};
   if (random.chance(1, 3)) state.clock[std::to_string(random.below(3))] = random.below(100);
   return state;
