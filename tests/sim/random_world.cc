@@ -339,11 +339,14 @@ std::int64_t heal_and_check(World& world, const std::function<bool()>& stop) {
   const std::int64_t bound = healed + world.plan().heal_millis;
   std::string restless = "never looked";
   int schedules = world.plan().settings ? 2 : 0;
-  while (!stop() && world.now() < bound && !restless.empty()) {
-    // A schedule goes on writing after the workload, and paced subscriptions may never catch up.
-    if (schedules > 0 && world.now() > (healed + bound) / 2 && world.client().idle())
+  // A schedule goes on writing after the workload, and paced subscriptions may never catch up.
+  const auto remove_a_schedule_after = [&](std::int64_t time) {
+    if (schedules > 0 && world.now() > time && world.client().idle())
       world.write_by_client(
           {{Key(fmt::format("{}s{}", kScheduleKeys, --schedules)), {}, DeleteOp{}, {}}});
+  };
+  while (!stop() && world.now() < bound && !restless.empty()) {
+    remove_a_schedule_after((healed + bound) / 2);
     const std::int64_t look = world.now() + 250;
     while (!stop() && world.step(look)) {
     }
@@ -359,6 +362,7 @@ std::int64_t heal_and_check(World& world, const std::function<bool()>& stop) {
     const std::int64_t last = world.now() + kLongestClaimMillis;
     std::int64_t look = world.now() + kLongestWaitMillis + 2 * world.plan().beat_millis;
     do {
+      remove_a_schedule_after(last - kLongestClaimMillis / 2);
       while (!stop() && world.step(look)) {
       }
       look += 250;
