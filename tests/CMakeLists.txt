@@ -8,7 +8,10 @@ add_library(waggle_test_main OBJECT main.cc)
 target_compile_definitions(waggle_test_main PUBLIC BOOST_TEST_DYN_LINK)
 target_link_libraries(waggle_test_main PUBLIC Boost::unit_test_framework)
 
-waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle_test_main)
+# Test code runs once, so optimizing it takes longer than it saves.
+set(test_options "$<$<BOOL:${WAGGLE_FAST_BUILD}>:-O0>")
+waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle_test_main
+  OPTIONS ${test_options})
 
 # What `./dev fast` builds.
 add_custom_target(waggle_fast_tests)
@@ -140,6 +143,7 @@ function(waggle_test_program name)
   add_executable(${name} ${arg_SOURCES})
   target_compile_definitions(${name} PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
   target_link_libraries(${name} PRIVATE waggle_test_main ${arg_LIBS})
+  target_compile_options(${name} PRIVATE ${test_options})
   waggle_one_unit(${name})
   waggle_use_precompiled(waggle_test_pch ${name})
 endfunction()
