@@ -17,7 +17,9 @@ target_link_libraries(waggle_base
   PRIVATE PkgConfig::libsodium PkgConfig::libxxhash PkgConfig::libzstd PkgConfig::liblz4
           PkgConfig::zlib nlohmann_json::nlohmann_json
           # Their compiler flags could keep the precompiled header from being used.
-          "$<LINK_ONLY:${abseil}>" "$<LINK_ONLY:CapnProto::kj>")
+          "$<LINK_ONLY:${abseil}>" "$<LINK_ONLY:CapnProto::kj>" stdc++exp)
+# A failed assertion of the standard library names no caller, so check.cc reports it with the stack.
+target_link_options(waggle_base INTERFACE LINKER:--wrap=_ZSt21__glibcxx_assert_failPKciS0_S0_)
 target_include_directories(waggle_base SYSTEM
   PUBLIC ${absl_time_INCLUDE_DIRS}
   PRIVATE "$<TARGET_PROPERTY:CapnProto::kj,INTERFACE_INCLUDE_DIRECTORIES>"

@@ -31,6 +31,9 @@ set(waggle_toolchain "${CMAKE_TOOLCHAIN_FILE}")
 # multiplication with an addition, as arm64 does.
 add_compile_options(-ffp-contract=off)
 
+# A bad access to a container or an optional stops the process, before its result is committed.
+add_compile_definitions(_GLIBCXX_ASSERTIONS)
+
 # Includes from the root are written "folder/file.h" and found by -iquote. Never -I of the root:
 # our capnp/ would shadow <capnp/...> of Cap'n Proto.
 add_compile_options("-iquote${PROJECT_SOURCE_DIR}")

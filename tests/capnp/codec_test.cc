@@ -12,6 +12,7 @@
 #include "capnp/records.h"
 #include "protocol/writes/shape.h"
 #include "tests/capnp/filled.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -84,7 +85,7 @@ BOOST_AUTO_TEST_CASE(every_message_with_all_fields_set_comes_back_the_same) {
     for (const Message& message : filled_messages(turn)) {
       BOOST_TEST_CONTEXT(name_of(message) << ", turn " << turn) {
         const Result<Message> decoded = decode(encode(message));
-        BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+        BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
         BOOST_CHECK(testing::same(*decoded, message));
       }
     }
@@ -95,7 +96,7 @@ BOOST_AUTO_TEST_CASE(every_message_with_default_fields_comes_back_the_same) {
   for (const Message& message : bare_messages()) {
     BOOST_TEST_CONTEXT(name_of(message)) {
       const Result<Message> decoded = decode(encode(message));
-      BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+      BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
       BOOST_CHECK(testing::same(*decoded, message));
     }
   }

@@ -23,6 +23,7 @@
 #include "capnp/codec.h"
 #include "capnp/records.h"
 #include "tests/capnp/filled.h"
+#include "tests/error_text.h"
 #include "tests/noise.h"
 
 namespace waggle {
@@ -129,7 +130,7 @@ BOOST_AUTO_TEST_CASE(one_or_two_flipped_bits_never_crash_and_what_decodes_can_be
         decoded ? ++accepted : ++refusals;
         if (!decoded) continue;
         const Result<Message> again = decode(encode(*decoded));
-        BOOST_REQUIRE_MESSAGE(again, (again ? "" : again.error().text));
+        BOOST_REQUIRE_MESSAGE(again, error_text(again));
         BOOST_REQUIRE(testing::same(*again, *decoded));
       }
     }

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "tests/capnp/filled.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -54,7 +55,7 @@ BOOST_AUTO_TEST_CASE(every_stored_form_comes_back_the_same) {
   for (std::uint64_t turn = 0; turn < 6; ++turn) {
     for_each_type(turn, []<typename T>(const T& value) {
       const Result<T> decoded = decode_stored<T>(encode_stored(value));
-      BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+      BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
       BOOST_CHECK(testing::same(*decoded, value));
     });
   }
@@ -65,7 +66,7 @@ BOOST_AUTO_TEST_CASE(default_rows_come_back_the_same) {
     if constexpr (requires { value.swarm = SwarmId("s"); }) value.swarm = SwarmId("s");
     if constexpr (requires { value.agent = AgentId("a"); }) value.agent = AgentId("a");
     const Result<T> decoded = decode_stored<T>(encode_stored(value));
-    BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+    BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
     BOOST_CHECK(testing::same(*decoded, value));
   };
   check(Value());

@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "protocol/writes/shape.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -81,10 +82,10 @@ BOOST_AUTO_TEST_CASE(every_operation_comes_back_the_same_and_is_of_a_shape_that_
   for (const Op& op : every_op()) {
     BOOST_TEST_CONTEXT(verb_of(op)) {
       const Result<Op> decoded = decode_op(encode_op(op));
-      BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+      BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
       BOOST_CHECK(*decoded == op);
       const Status shape = check_entry({Key("k"), {}, op, {}});
-      BOOST_CHECK_MESSAGE(shape, (shape ? "" : shape.error().text));
+      BOOST_CHECK_MESSAGE(shape, error_text(shape));
     }
   }
 }

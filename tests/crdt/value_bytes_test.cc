@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "tests/crdt/values_of_every_type.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -77,7 +78,7 @@ BOOST_AUTO_TEST_CASE(any_set_comes_back_the_same_and_equal_sets_give_equal_bytes
     }
     const std::string bytes = encode_set(set);
     const Result<OrSet> decoded = decode_set(bytes);
-    BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+    BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
     BOOST_REQUIRE(*decoded == set);
 
     // The same content, put in in the opposite order.

@@ -14,6 +14,7 @@
 #include "crdt/value_bytes.h"
 #include "protocol/values/record.h"
 #include "tests/crdt/values_of_every_type.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -67,7 +68,7 @@ BOOST_AUTO_TEST_CASE(a_delta_is_exact_in_both_directions_and_smaller_than_the_va
         ++types;
         BOOST_TEST(delta->size() < encode_value(to).size());
         const Result<Value> made = apply_delta(from, *delta);
-        BOOST_REQUIRE_MESSAGE(made, (made ? "" : made.error().text));
+        BOOST_REQUIRE_MESSAGE(made, error_text(made));
         BOOST_CHECK(*made == to);
         BOOST_CHECK(content_hash(*made) == content_hash(to));
         BOOST_CHECK(encode_value(*made) == encode_value(to));
@@ -98,7 +99,7 @@ void type_letters(std::uint64_t letters, std::uint64_t jumps_in, const Visit& vi
                                       {Revision(i - 1), [](const Dot&) { return false; }}));
     const std::string change = diff(before.sequence, typed.sequence);
     Result<Sequence> made = apply_diff(std::get<Text>(held).sequence, change, limits::kFrameBytes);
-    BOOST_REQUIRE_MESSAGE(made, (made ? "" : made.error().text));
+    BOOST_REQUIRE_MESSAGE(made, error_text(made));
     held = Text{*std::move(made)};
     visit(typed, std::get<Text>(held));
   }
@@ -206,7 +207,7 @@ BOOST_AUTO_TEST_CASE(any_bytes_are_refused_or_give_a_value_that_has_bytes) {
     const Result<Value> made = apply_delta(versions.earlier, bytes);
     if (made) {
       const Result<Value> decoded = decode_value(type_of(*made), encode_value(*made));
-      BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+      BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
       BOOST_REQUIRE(*decoded == *made);
       // Whatever it says of itself must hold.
       if (std::holds_alternative<Text>(*made) || std::holds_alternative<List>(*made))
@@ -222,7 +223,7 @@ BOOST_AUTO_TEST_CASE(a_delta_onto_another_version_is_stale_and_onto_other_conten
       const Change change = as_it_travels(versions.later, delta);
       const Record held = record_of(versions.earlier, 1);
       const Result<Change> whole = completed(change, &held);
-      BOOST_REQUIRE_MESSAGE(whole, (whole ? "" : whole.error().text));
+      BOOST_REQUIRE_MESSAGE(whole, error_text(whole));
       BOOST_CHECK(whole->record->value == versions.later);
       BOOST_CHECK(whole->delta == nullptr);
 

@@ -18,6 +18,7 @@
 #include "memory/rocksdb_store.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "memory/snapshot/snapshot_file.h"
+#include "tests/error_text.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -102,7 +103,7 @@ struct Encrypted : Scratch {
 
 std::uint64_t head_in(const RocksdbOptions& options) {
   const auto state = open_store(options)->load_coordinator();
-  BOOST_REQUIRE_MESSAGE(state.has_value(), state.error().text);
+  BOOST_REQUIRE_MESSAGE(state.has_value(), error_text(state));
   BOOST_REQUIRE(state->swarms.size() == 1U);
   BOOST_TEST(state->records.size() == state->swarms[0].head.value());
   return state->swarms[0].head.value();
@@ -361,7 +362,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_of_an_encrypted_store_is_encrypted_and_restores_
   BOOST_TEST(check_snapshot(file, StoreKeyPtr()).error().code == Code::kDenied);
   BOOST_TEST(check_snapshot(file, key_of(2)).error().code == Code::kDenied);
   const auto checked = check_snapshot(file, key_of(1));
-  BOOST_REQUIRE_MESSAGE(checked.has_value(), checked.error().text);
+  BOOST_REQUIRE_MESSAGE(checked.has_value(), error_text(checked));
   BOOST_TEST(checked->summary.head.swarms.size() == 1U);
 
   std::string offline;
@@ -381,7 +382,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_of_an_encrypted_store_is_encrypted_and_restores_
     const RestoreRequest request{from, encrypted.root() + "/" + name, Epoch(++epoch),
                                  std::move(file_key), key};
     const auto done = restore_snapshot(request);
-    BOOST_REQUIRE_MESSAGE(done.has_value(), done.error().text);
+    BOOST_REQUIRE_MESSAGE(done.has_value(), error_text(done));
     RocksdbOptions options = options_for(request.directory);
     options.key = key;
     BOOST_TEST(head_in(options) == 60U);

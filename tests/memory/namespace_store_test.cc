@@ -9,6 +9,7 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
+#include "tests/error_text.h"
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
@@ -36,7 +37,7 @@ struct OnDisk {
   OnDisk() : provider(window(), open()) {}
   std::unique_ptr<KeyValues> open() const {
     auto opened = open_rocksdb_key_values(scratch.store());
-    BOOST_REQUIRE_MESSAGE(opened.has_value(), opened.error().text);
+    BOOST_REQUIRE_MESSAGE(opened.has_value(), error_text(opened));
     return std::move(*opened);
   }
   Scratch scratch;

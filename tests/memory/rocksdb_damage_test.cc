@@ -15,6 +15,7 @@
 #include "memory/database/head_marker.h"
 #include "memory/database/rocksdb_database.h"
 #include "memory/rocksdb_store.h"
+#include "tests/error_text.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -49,7 +50,7 @@ struct Damaged : Scratch {
     const auto opened = open_store(options(true));
     BOOST_TEST(!opened->rolled_back().empty());
     const auto state = opened->load_coordinator();
-    BOOST_REQUIRE_MESSAGE(state.has_value(), state.error().text);
+    BOOST_REQUIRE_MESSAGE(state.has_value(), error_text(state));
     const std::uint64_t recovered = state->swarms.empty() ? 0 : state->swarms[0].head.value();
     BOOST_TEST(recovered == head);
     SwarmRow swarm = swarm_row("bees", recovered);

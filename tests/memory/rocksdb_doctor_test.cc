@@ -14,6 +14,7 @@
 #include "memory/database/rocksdb_opened_db.h"
 #include "memory/rows/store_keys.h"
 #include "memory/store_format.h"
+#include "tests/error_text.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -37,7 +38,7 @@ struct Patient : Scratch {
   void compact() const { BOOST_REQUIRE(open_store(options_for(store()))->compact().has_value()); }
   [[nodiscard]] StoreReport examine(std::uint64_t reserve = 0) const {
     auto report = examine_store(store(), nullptr, reserve);
-    BOOST_REQUIRE_MESSAGE(report.has_value(), report.error().text);
+    BOOST_REQUIRE_MESSAGE(report.has_value(), error_text(report));
     for (const Finding& finding : report->findings)
       BOOST_TEST_MESSAGE(finding.file << ": " << finding.text << "; " << finding.remedy);
     return std::move(*report);

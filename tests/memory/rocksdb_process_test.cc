@@ -15,6 +15,7 @@
 
 #include "memory/database/rocksdb_database.h"
 #include "memory/rocksdb_store.h"
+#include "tests/error_text.h"
 #include "tests/memory/child.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
@@ -30,7 +31,7 @@ constexpr std::size_t kOfTheChild = 200;  // bytes of the texts that store_proce
 // Whole batches only, each as it was committed.
 std::uint64_t head_of(RocksdbStore& store, std::size_t bytes) {
   const auto state = store.load_coordinator();
-  BOOST_REQUIRE_MESSAGE(state.has_value(), state.error().text);
+  BOOST_REQUIRE_MESSAGE(state.has_value(), error_text(state));
   BOOST_TEST(wrong_in(*state, bytes) == "");
   return state->swarms.empty() ? 0 : state->swarms[0].head.value();
 }

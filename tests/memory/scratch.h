@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "memory/rocksdb_store.h"
+#include "tests/error_text.h"
 
 namespace waggle::test {
 
@@ -91,7 +92,7 @@ inline RocksdbOptions options_for(const std::string& path,
 }
 inline std::unique_ptr<RocksdbStore> open_store(const RocksdbOptions& options) {
   auto opened = open_rocksdb(options);
-  BOOST_REQUIRE_MESSAGE(opened.has_value(), opened.error().text);
+  BOOST_REQUIRE_MESSAGE(opened.has_value(), error_text(opened));
   return std::move(*opened);
 }
 // The error of an opening that must fail.

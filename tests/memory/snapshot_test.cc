@@ -18,6 +18,7 @@
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "memory/snapshot/snapshot_file.h"
 #include "resolver/receipt.h"
+#include "tests/error_text.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -71,7 +72,7 @@ struct Saved : Scratch {
   [[nodiscard]] std::string bytes() const {
     std::string out;
     const auto made = store_->snapshot(kStamp, into(out));
-    BOOST_REQUIRE_MESSAGE(made.has_value(), made.error().text);
+    BOOST_REQUIRE_MESSAGE(made.has_value(), error_text(made));
     BOOST_TEST(made->bytes == out.size());
     return out;
   }
@@ -105,7 +106,7 @@ std::string snapshot_of(const SnapshotHead& head,
 
 BOOST_FIXTURE_TEST_CASE(a_snapshot_is_whole_and_says_what_it_holds, Saved) {
   const auto checked = check(bytes());
-  BOOST_REQUIRE_MESSAGE(checked.has_value(), checked.error().text);
+  BOOST_REQUIRE_MESSAGE(checked.has_value(), error_text(checked));
   const SnapshotHead& head = checked->summary.head;
   BOOST_TEST(head.program == "0.1.0");
   BOOST_TEST(head.made_wall_millis == 1'700'000'000'000);
@@ -250,7 +251,7 @@ BOOST_AUTO_TEST_CASE(a_merged_write_is_whole_under_its_writer_only) {
                          encode_stored(*text_record("v", 5))}});  // by the agent drone
   };
   const auto checked = check(under("key", "drone"));
-  BOOST_TEST(checked.has_value(), (checked ? "" : checked.error().text));
+  BOOST_TEST(checked.has_value(), error_text(checked));
   BOOST_TEST(mentions(refusal(under("key", "queen")), "is stored under another agent"));
   BOOST_TEST(mentions(refusal(under("", "drone")), "key: expected"));
   BOOST_TEST(mentions(refusal(under("k\xfe", "drone")), "expected UTF-8"));
@@ -310,7 +311,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_beside_commits_is_of_one_moment, Saved) {
   for (int i = 0; i < 20; ++i) {
     const std::uint64_t before = acknowledged;
     const auto checked = check(bytes());
-    BOOST_REQUIRE_MESSAGE(checked.has_value(), checked.error().text);  // the digests add up
+    BOOST_REQUIRE_MESSAGE(checked.has_value(), error_text(checked));  // the digests add up
     const auto found = checked->audit.swarms().find(SwarmId("twins"));
     newest = found == checked->audit.swarms().end() ? 0 : found->second.row.head.value();
     BOOST_TEST(newest >= before);
@@ -341,7 +342,7 @@ BOOST_FIXTURE_TEST_CASE(a_store_that_nobody_holds_is_saved_and_left_as_it_is, Sa
   const auto before = listing();
   std::string saved;
   const auto made = save_store(store(), kStamp, nullptr, into(saved), holder);
-  BOOST_REQUIRE_MESSAGE(made.has_value(), made.error().text);
+  BOOST_REQUIRE_MESSAGE(made.has_value(), error_text(made));
   BOOST_TEST(holder.empty());
   BOOST_TEST((saved == live));
   BOOST_TEST(listing() == before, boost::test_tools::per_element());
@@ -426,7 +427,7 @@ BOOST_AUTO_TEST_CASE(a_file_that_came_meanwhile_is_not_replaced) {
 BOOST_FIXTURE_TEST_CASE(a_restored_store_is_the_same_in_a_new_epoch, Saved) {
   write_file(file(), bytes());
   const auto done = restore();
-  BOOST_REQUIRE_MESSAGE(done.has_value(), done.error().text);
+  BOOST_REQUIRE_MESSAGE(done.has_value(), error_text(done));
   BOOST_TEST(done->summary.head.epoch.value() == 7U);
   auto before = store_->load_coordinator();
   const auto opened = open_store(options_for(restored()));
@@ -449,7 +450,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_of_a_new_store_can_be_restored, Scratch) {
   BOOST_REQUIRE(save_store(store(), kStamp, nullptr, into(saved), holder).has_value());
   write_file(root() + "/file", saved);
   const auto done = restore_snapshot({root() + "/file", root() + "/restored", Epoch(8)});
-  BOOST_REQUIRE_MESSAGE(done.has_value(), done.error().text);
+  BOOST_REQUIRE_MESSAGE(done.has_value(), error_text(done));
   BOOST_TEST(open_store(options_for(root() + "/restored"))->load_coordinator()->swarms.empty());
 }
 
@@ -508,7 +509,7 @@ BOOST_FIXTURE_TEST_CASE(a_store_of_format_1_is_saved_restored_and_raised, Small)
                                          encode_stored(*text_record("v", 5))},
                                         {"changes", "any", "thing"}}));
   const auto done = restore();
-  BOOST_REQUIRE_MESSAGE(done.has_value(), done.error().text);
+  BOOST_REQUIRE_MESSAGE(done.has_value(), error_text(done));
   BOOST_TEST(open_store(options_for(restored()))->load_coordinator()->records.size() == 1U);
 }
 

@@ -11,6 +11,7 @@
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
 #include "memory/rows/row_table.h"
+#include "tests/error_text.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -71,13 +72,13 @@ struct Coordinator : Owner {
   }
   CoordinatorState load() {
     auto state = this->store().load_coordinator();
-    BOOST_REQUIRE_MESSAGE(state.has_value(), state.error().text);
+    BOOST_REQUIRE_MESSAGE(state.has_value(), error_text(state));
     return std::move(*state);
   }
   std::vector<Receipt> receipts(const std::string& swarm, const std::string& key,
                                 std::size_t limit = 100) {
     auto found = this->store().receipts({SwarmId(swarm), Key(key), {}, limit});
-    BOOST_REQUIRE_MESSAGE(found.has_value(), found.error().text);
+    BOOST_REQUIRE_MESSAGE(found.has_value(), error_text(found));
     std::vector<Receipt> receipts;
     for (ReceiptRow& row : *found) receipts.push_back(std::move(row.receipt));
     return receipts;
@@ -92,7 +93,7 @@ struct Agent : Owner {
   }
   AgentState load() {
     auto state = this->store().load_agent();
-    BOOST_REQUIRE_MESSAGE(state.has_value(), state.error().text);
+    BOOST_REQUIRE_MESSAGE(state.has_value(), error_text(state));
     return std::move(*state);
   }
 };
@@ -479,7 +480,7 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(a_random_coordinator_stream_gives_what_the_table_g
     if (i % kReopenEvery != 0) continue;
     owner.reopen();
     const auto expected = table.load_coordinator();
-    BOOST_REQUIRE_MESSAGE(expected.has_value(), expected.error().text);
+    BOOST_REQUIRE_MESSAGE(expected.has_value(), error_text(expected));
     same_lines(owner.load(), *expected);
   }
   for (const auto& [swarm, key] : stream.receipt_keys()) {

@@ -4,6 +4,7 @@
 
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
+#include "tests/error_text.h"
 
 namespace waggle::cli {
 namespace {
@@ -19,7 +20,7 @@ std::string error_of(std::string_view line) {
 
 Entry entry_of(std::string_view line) {
   const ParsedLine parsed = parse_op(line);
-  BOOST_REQUIRE_MESSAGE(parsed.request, parsed.request.error().text);
+  BOOST_REQUIRE_MESSAGE(parsed.request, error_text(parsed.request));
   return get_as<WriteCommand>(*parsed.request->command).entries.at(0);
 }
 

@@ -10,6 +10,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "tests/error_text.h"
+
 namespace waggle {
 namespace {
 
@@ -45,7 +47,7 @@ BOOST_AUTO_TEST_CASE(a_maximum_and_a_union_are_admitted) {
   BOOST_TEST(greatest.has_value());
   BOOST_TEST(calls > 60'000);  // 10,000 cases
   const Status both = check_merger(union_of, kSamples);
-  BOOST_TEST(both.has_value(), (both ? "" : both.error().text));
+  BOOST_TEST(both.has_value(), error_text(both));
 }
 
 BOOST_AUTO_TEST_CASE(a_merger_that_takes_the_first_is_not_commutative) {
@@ -105,7 +107,7 @@ BOOST_AUTO_TEST_CASE(an_error_is_allowed_for_what_no_sample_is_like_and_not_for_
     return union_of(a, b);
   };
   const Status admitted = check_merger(picky, kSamples);
-  BOOST_TEST(admitted.has_value(), (admitted ? "" : admitted.error().text));
+  BOOST_TEST(admitted.has_value(), error_text(admitted));
   refused(picky, "expected letters", {"ab", "A"});
 }
 

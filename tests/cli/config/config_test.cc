@@ -8,6 +8,7 @@
 
 #include "protocol/writes/conflict.h"
 #include "runtime/io/addresses/endpoint.h"
+#include "tests/error_text.h"
 
 namespace waggle::cli {
 namespace {
@@ -120,7 +121,7 @@ amend = "10s"
 time_to_live = "1h"
 elements_max = 7
 )");
-  BOOST_REQUIRE_MESSAGE(config, config.error().text);
+  BOOST_REQUIRE_MESSAGE(config, error_text(config));
   BOOST_TEST(config->listen == "tcp://127.0.0.1:1234");
   BOOST_TEST(config->data == "/tmp/x");
   BOOST_TEST(!config->sync);
@@ -251,7 +252,7 @@ BOOST_AUTO_TEST_CASE(the_environment_comes_before_the_file) {
   const Variable empty("WAGGLE_SWARM", "");
   const auto config =
       loaded("[coordinator]\nlisten = \"tcp://127.0.0.1:8\"\n[client]\nswarm = \"s\"\n");
-  BOOST_REQUIRE_MESSAGE(config, config.error().text);
+  BOOST_REQUIRE_MESSAGE(config, error_text(config));
   BOOST_TEST(config->listen == "tcp://127.0.0.1:9");
   BOOST_TEST(config->broadcast_port_high == 7010);
   BOOST_TEST(config->tombstones_max == 12U);
@@ -291,7 +292,7 @@ BOOST_AUTO_TEST_CASE(the_default_file_checks_and_means_the_defaults) {
     at = end + 1;
   }
   const auto config = loaded(active);
-  BOOST_REQUIRE_MESSAGE(config, config.error().text);
+  BOOST_REQUIRE_MESSAGE(config, error_text(config));
   const Config defaults;
   BOOST_TEST(config->listen == defaults.listen);
   BOOST_TEST(config->disk_reserve_bytes == defaults.disk_reserve_bytes);

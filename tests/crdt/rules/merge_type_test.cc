@@ -15,6 +15,7 @@
 #include "crdt/limits.h"
 #include "crdt/value_bytes.h"
 #include "protocol/writes/shape.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -47,7 +48,7 @@ class Place {
     value = verdict.value;
     check_invariants(*value);
     const Result<Value> decoded = decode_value(type_of(*value), encode_value(*value));
-    BOOST_REQUIRE_MESSAGE(decoded, (decoded ? "" : decoded.error().text));
+    BOOST_REQUIRE_MESSAGE(decoded, error_text(decoded));
     BOOST_REQUIRE(*decoded == *value);
     return verdict;
   }

@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/prng.h"
+#include "tests/error_text.h"
 
 namespace waggle {
 namespace {
@@ -48,7 +49,7 @@ struct Document {
   }
   void must(const char* agent, std::uint64_t seen, const std::vector<SequenceEdit>& edits) {
     const Status edited = commit(agent, seen, edits);
-    BOOST_REQUIRE_MESSAGE(edited.has_value(), (edited ? "" : edited.error().text));
+    BOOST_REQUIRE_MESSAGE(edited.has_value(), error_text(edited));
   }
   void must(const std::vector<SequenceEdit>& edits) { must("a", head, edits); }
 };
@@ -458,7 +459,7 @@ BOOST_AUTO_TEST_CASE(a_difference_makes_one_of_any_two) {
       const std::string change = diff(from, to);
       for (const Sequence& held : {from, elsewhere(from)}) {
         const Result<Sequence> made = apply_diff(held, change, kMost);
-        BOOST_REQUIRE_MESSAGE(made.has_value(), (made ? "" : made.error().text));
+        BOOST_REQUIRE_MESSAGE(made.has_value(), error_text(made));
         made->check_invariants();
         BOOST_REQUIRE(*made == to);
         BOOST_REQUIRE(made->hash() == to.hash());

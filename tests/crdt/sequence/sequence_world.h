@@ -18,6 +18,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "crdt/sequence/sequence.h"
+#include "tests/error_text.h"
 
 namespace waggle::sequence_laws {
 
@@ -360,7 +361,7 @@ class World {
     BOOST_REQUIRE(sequence_.reaches(pending.seen));
     const Status edited =
         sequence_.edit(pending.edits, dot, {pending.seen, own_dots(who, pending.own_through)});
-    BOOST_REQUIRE_MESSAGE(edited.has_value(), (edited ? "" : edited.error().text));
+    BOOST_REQUIRE_MESSAGE(edited.has_value(), error_text(edited));
     committed_.emplace_back(head_, pending.op);
     all_.insert(pending.op);
     if (folds_ && random_.chance(1, 8)) {
@@ -380,7 +381,7 @@ class World {
     sequence_.check_invariants();
     const std::string bytes = encode(sequence_);
     const Result<Sequence> decoded = decode_sequence(bytes, limits::kFrameBytes);
-    BOOST_REQUIRE_MESSAGE(decoded.has_value(), (decoded ? "" : decoded.error().text));
+    BOOST_REQUIRE_MESSAGE(decoded.has_value(), error_text(decoded));
     BOOST_REQUIRE(*decoded == sequence_ && decoded->hash() == sequence_.hash());
     const Sequence& older = versions_[random_.below(versions_.size())];
     for (const Sequence* from : {&before, &older}) {
@@ -390,7 +391,7 @@ class World {
         const Sequence held =
             elsewhere ? decode_sequence(encode(*from), limits::kFrameBytes).value() : *from;
         const Result<Sequence> made = apply_diff(held, change, limits::kFrameBytes);
-        BOOST_REQUIRE_MESSAGE(made.has_value(), (made ? "" : made.error().text));
+        BOOST_REQUIRE_MESSAGE(made.has_value(), error_text(made));
         made->check_invariants();
         BOOST_REQUIRE(*made == sequence_ && made->hash() == sequence_.hash());
       }

@@ -8,6 +8,7 @@
 #include <boost/test/unit_test.hpp>
 #include <sys/stat.h>
 
+#include "tests/error_text.h"
 #include "tests/runtime/io/scratch.h"
 
 namespace waggle {
@@ -31,7 +32,7 @@ struct Files {
   std::string make(const char* name, std::vector<std::string> patterns) const {
     std::string path = directory.file(name);
     const Result<GroupKeyPtr> key = new_group_key_file(path, std::move(patterns));
-    BOOST_REQUIRE_MESSAGE(key, (key ? "" : key.error().text));
+    BOOST_REQUIRE_MESSAGE(key, error_text(key));
     return path;
   }
   std::string refused(const std::string& text, mode_t mode = 0600) const {
@@ -44,7 +45,7 @@ struct Files {
 };
 GroupKeysPtr keys(const std::vector<std::string>& paths) {
   Result<GroupKeysPtr> read = read_group_keys(paths);
-  BOOST_REQUIRE_MESSAGE(read, (read ? "" : read.error().text));
+  BOOST_REQUIRE_MESSAGE(read, error_text(read));
   return *read;
 }
 bool says(std::string_view text, std::string_view what) {

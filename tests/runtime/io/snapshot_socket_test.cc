@@ -16,6 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tests/error_text.h"
+
 namespace waggle::test {
 namespace {
 
@@ -34,7 +36,7 @@ struct Directory {
   [[nodiscard]] std::string file() const { return path + "/sock"; }
   [[nodiscard]] std::unique_ptr<SnapshotSocket> open(SnapshotSocket::Make make) const {
     auto opened = SnapshotSocket::open(path, "sock", std::move(make));
-    BOOST_REQUIRE_MESSAGE(opened.has_value(), opened.error().text);
+    BOOST_REQUIRE_MESSAGE(opened.has_value(), error_text(opened));
     return std::move(*opened);
   }
   [[nodiscard]] Status fetch(std::string& out) const {
@@ -68,7 +70,7 @@ BOOST_FIXTURE_TEST_CASE(all_bytes_come_in_their_order, Directory) {
   for (int i = 0; i < 3; ++i) {
     std::string got;
     const Status fetched = fetch(got);
-    BOOST_REQUIRE_MESSAGE(fetched.has_value(), fetched.error().text);
+    BOOST_REQUIRE_MESSAGE(fetched.has_value(), error_text(fetched));
     BOOST_TEST((got == "begins " + bytes));
   }
 }
