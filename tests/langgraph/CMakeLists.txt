@@ -26,8 +26,10 @@ if(TARGET waggle_python)
       runs_test.py saver_test.py store_test.py)
   set_tests_properties(langgraph_python_saver PROPERTIES
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-  waggle_add_test(langgraph_python_release_generator LABEL long ENVIRONMENT "${imports}"
+  waggle_add_test(langgraph_python_release_generator LABEL long
+    ENVIRONMENT "${imports}" "WAGGLE_TYPESCRIPT=${PROJECT_BINARY_DIR}/bindings/typescript"
     COMMAND ${launcher} "${tests}/releases/generate.py" trial --folder "${CMAKE_CURRENT_BINARY_DIR}")
+  set_tests_properties(langgraph_python_release_generator PROPERTIES FIXTURES_REQUIRED typescript)
   waggle_add_test(langgraph_python_demo LABEL long COMMAND ${launcher}
     "${PROJECT_SOURCE_DIR}/examples/langgraph/langgraph_demo.py" "${PROJECT_BINARY_DIR}"
     --language python)
