@@ -15,8 +15,6 @@ from ._thread import Chunks, Draft, Known, Record, Thread, references
 
 T = TypeVar("T")
 Version = str | int | float
-# What rebuilds delta channels: the last full value of each, and the writes since, oldest first.
-History = tuple[dict[str, Typed], list["Write"]]
 
 _PAGE_MIN, _PAGE_MAX = 4, 1024
 
@@ -39,6 +37,14 @@ class Loaded:
 
 
 @dataclass
+class History:
+    """What rebuilds delta channels: the last full value of each, if any, and the writes since."""
+
+    seeds: dict[str, Typed]
+    writes: list[Write]  # oldest first
+
+
+@dataclass
 class Found:
     thread: Thread
     key: str
@@ -47,7 +53,8 @@ class Found:
 
     def metadata(self) -> Typed | None:
         """None if the checkpoint has been deleted meanwhile."""
-        return self.attempt(lambda: join([self.record["metadata"]], self.thread.fetch_chunks)[0])
+        return _unless_deleted(self.thread, self.key, self.version,
+                               lambda: join([self.record["metadata"]], self.thread.fetch_chunks)[0])
 
     def load(self) -> Loaded | None:
         """None if the checkpoint has been deleted or replaced meanwhile."""
@@ -57,24 +64,11 @@ class Found:
         """None if the checkpoint has been deleted or replaced meanwhile."""
         return self._if_current(lambda: self._read_history(set(channels)))
 
-    def attempt(self, read: Callable[[], T]) -> T | None:
-        """A missing chunk is damage only while the checkpoint that needs it exists."""
-        try:
-            return read()
-        except DamagedCheckpoint:
-            if self._is_current():
-                raise
-            return None
-
-    def _is_current(self) -> bool:
-        exists, version = self.thread.connection.versions(self.thread.key, self.key)
-        return bool(exists) and version == self.version
-
     def _if_current(self, read: Callable[[], T]) -> T | None:
-        result = self.attempt(read)
+        result = _unless_deleted(self.thread, self.key, self.version, read)
         # A record is deleted before its pending writes and its ancestors, so they were complete if
         # it still exists.
-        return result if result and self._is_current() else None
+        return result if result and _is_current(self.thread, self.key, self.version) else None
 
     def _read_history(self, unseeded: set[str]) -> History:
         thread, seeds = self.thread, {}
@@ -95,7 +89,7 @@ class Found:
                   if one["channel"] in wanted[folder]]
         values = iter(join([*seeds.values(), *(one["value"] for _, one in writes)],
                            thread.fetch_chunks))
-        return {name: next(values) for name in seeds}, _with_values(writes, values)
+        return History({name: next(values) for name in seeds}, _with_values(writes, values))
 
     def _read(self) -> Loaded:
         thread, record = self.thread, self.record
@@ -113,9 +107,8 @@ def find(thread: Thread, key: str) -> Found | None:
     existence, stored = thread.connection.read([thread.key, key])
     if not existence["exists"] or not (version := version_of(stored)):
         return None
-    found = Found(thread, key, version, {})
-    found.record = found.attempt(lambda: thread.parse(stored)) or {}
-    return found if found.record else None
+    return _unless_deleted(thread, key, version,
+                           lambda: Found(thread, key, version, thread.parse(stored)))
 
 
 def newest_keys(thread: Thread, namespace: str, before: str | None, page: int) -> Iterable[str]:
@@ -283,6 +276,21 @@ def _tasks_in(thread: Thread, folders: Iterable[str]) -> dict[str, list[Record]]
 
 def _folder_of(key: str) -> str:
     return key[:key.rindex("/") + 1]
+
+
+def _unless_deleted(thread: Thread, key: str, version: int, read: Callable[[], T]) -> T | None:
+    """A missing chunk is damage only while the checkpoint that needs it exists."""
+    try:
+        return read()
+    except DamagedCheckpoint:
+        if _is_current(thread, key, version):
+            raise
+        return None
+
+
+def _is_current(thread: Thread, key: str, version: int) -> bool:
+    exists, current = thread.connection.versions(thread.key, key)
+    return bool(exists) and current == version
 
 
 def _rank(connection: Connection, key: str) -> str:

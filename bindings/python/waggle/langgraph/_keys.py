@@ -39,6 +39,10 @@ def text_of(name: str) -> str | None:
 def ordered(text: str) -> str:
     """Sorts as the text does, except among long texts that agree up to SHORTENED."""
     data = _utf8(text)
-    escaped = re.sub(rb"[^-.-}]", lambda c: (b"," if c[0] < b"-" else b"~") + b"%02x" % c[0][0],
-                     data[:_ORDERED_BYTES_MAX]).decode()
+    escaped = re.sub(rb"[^-.-}]", _escape, data[:_ORDERED_BYTES_MAX]).decode()
     return escaped if len(data) <= _ORDERED_BYTES_MAX else escaped + SHORTENED + digest(text)
+
+
+def _escape(match: re.Match[bytes]) -> bytes:
+    byte = match[0][0]
+    return b"%c%02x" % (b"," if byte < ord("-") else b"~", byte)

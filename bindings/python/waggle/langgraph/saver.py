@@ -91,7 +91,8 @@ class WaggleSaver(BaseCheckpointSaver[Any], Closing):
                         for name, value in loaded.channels.items()}))
             return self._tuple(found, loaded)
 
-        thread = self._thread(config := self._with_update(config))
+        config = self._with_update(config)
+        thread = self._thread(config)
         with self._holds.reading(thread.key, config, can_await=False) as turn:
             if turn:
                 turn.result()
@@ -114,10 +115,10 @@ class WaggleSaver(BaseCheckpointSaver[Any], Closing):
         """Like LangGraph's own walk along the ancestors, but with a few requests for all."""
         result: dict[str, Any] = {name: {"writes": []} for name in channels}
         if channels and (history := self._read(config, lambda found: found.history(channels))):
-            load, (seeds, writes) = self.serde.loads_typed, history
-            for name, seed in seeds.items():
+            load = self.serde.loads_typed
+            for name, seed in history.seeds.items():
                 result[name]["seed"] = load(seed)
-            for one in writes:
+            for one in history.writes:
                 result[one.channel]["writes"].append((one.task, one.channel, load(one.value)))
         return result
 
@@ -288,12 +289,14 @@ class WaggleSaver(BaseCheckpointSaver[Any], Closing):
 
     async def aput(self, config: RunnableConfig, checkpoint: Checkpoint,
                    metadata: CheckpointMetadata, new_versions: ChannelVersions) -> RunnableConfig:
-        with self._run(config := self._with_update(config)).saving(needs_loop=True):
+        config = self._with_update(config)
+        with self._run(config).saving(needs_loop=True):
             return await asyncio.to_thread(self.put, config, checkpoint, metadata, new_versions)
 
     async def aput_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]],
                           task_id: str, task_path: str = "") -> None:
-        with self._run(config := self._with_update(config)).saving(needs_loop=True):
+        config = self._with_update(config)
+        with self._run(config).saving(needs_loop=True):
             await asyncio.to_thread(self.put_writes, config, writes, task_id, task_path)
 
     async def adelete_thread(self, thread_id: str) -> None:

@@ -144,7 +144,10 @@ export class Run {
   /** The turn does not end before `call` does. */
   track<T>(call: Promise<T>): Promise<T> {
     this.calls++;
-    return call.finally(() => --this.calls || this.onIdle?.());
+    return call.finally(() => {
+      this.calls--;
+      if (this.calls === 0) this.onIdle?.();
+    });
   }
 
   /** Nor does the hold. */
@@ -202,7 +205,8 @@ export class Holds {
     const scope = this.scope(key);
     const { [UPDATE]: update, checkpoint_id: id } = Object(config?.configurable);
     const settings = runSettings(config);
-    const run = (settings && (settings[RUN] ?? running.getStore())) ?? update ?? this.steps.get(id);
+    const graphRun = settings && (settings[RUN] ?? running.getStore());
+    const run = graphRun ?? update ?? this.steps.get(id);
     if (run?.scope === scope) return run;
     const block = blocks.getStore()?.get(scope);
     return new Run(scope, block?.ended.signal.aborted ? undefined : block);

@@ -156,7 +156,8 @@ export class Thread {
           if (!known.version || run.journal.isOvertaken(known.version, known.writer))
             await this.survey(known);
           await this.send(await prepare(known), known);
-          return void (run.journal.hasSaved = true);
+          run.journal.hasSaved = true;
+          return;
         } catch (error) {
           known.version = 0; // also so that the next write frees expired threads
           if (error instanceof Conflict) continue;
