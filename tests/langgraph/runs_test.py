@@ -97,6 +97,10 @@ class TurnTest(SaverCase):
         client = self.connect()
         client.claim_release(TURN, token=client.claim(TURN, wait=PATIENCE)["token"])
 
+    def open_turn(self) -> Any:
+        [turn] = [one for one in self.saver._holds._open.copy() if not one._ended.is_set()]
+        return turn
+
     @contextlib.contextmanager
     def slow_run(self, call: Any = invoke, config: Any = CONFIG) -> Any:
         """A run that has saved its input, and answers when the block ends."""
@@ -211,15 +215,21 @@ class TurnTest(SaverCase):
 
     def test_a_run_that_has_lost_its_turn_goes_on_unless_it_is_overtaken(self) -> None:
         def lose_turn() -> None:
-            [turn] = [one for one in self.saver._holds._open.copy() if not one._ended.is_set()]
-            self.connect().claim_release(TURN, token=turn.token)
+            self.connect().claim_release(TURN, token=self.open_turn().token)
 
         with self.slow_run():
             lose_turn()
-        with self.assertRaisesRegex(waggle.Denied, "do not repeat its input"), self.slow_run():
+        with self.assertRaises(waggle.Denied) as by_run, self.slow_run():
             lose_turn()
             self.graph.invoke({"messages": ["second"]}, CONFIG)
-        self.assertEqual(self.messages(), ["first", "answer", "first", "second", "ok"])
+        with self.assertRaises(waggle.Denied) as by_hold, self.slow_run():
+            lose_turn()
+            self.connect().claim("langgraph/thread/t", ttl=3600)
+        with self.assertRaises(waggle.Denied) as at_once:
+            self.graph.invoke({"messages": ["third"]}, CONFIG)
+        self.assertEqual([one.exception.reason for one in (by_run, by_hold, at_once)],
+                         ["overtaken", "overtaken", "claimed"])
+        self.assertEqual(self.messages(), ["first", "answer", "first", "second", "ok", "first"])
 
     def test_a_run_waits_out_the_turn_of_a_process_that_was_killed(self) -> None:
         self.connect().claim(TURN, ttl=0.3)

@@ -235,8 +235,13 @@ scenario("a run that has lost its turn goes on unless it is overtaken", async ({
   const saver = open();
   const loseTurn = () => Promise.all([...saver.holds.held].map((turn) => turn.release()));
   await duringRun(saver, loseTurn);
-  const overtake = () => loseTurn().then(() => oneStep(open()).invoke({ messages: [2] }, CONFIG));
-  await assert.rejects(duringRun(saver, overtake), { name: "Denied", message: /do not repeat/ });
+  const say = () => oneStep(open()).invoke({ messages: [2] }, CONFIG);
+  const hold = () => saver.holds.client.claim("langgraph/thread/t", { ttl: "1h" });
+  for (const overtake of [say, hold]) {
+    const run = duringRun(saver, () => loseTurn().then(overtake));
+    await assert.rejects(run, { name: "Denied", reason: "overtaken" });
+  }
+  await assert.rejects(say, { name: "Denied", reason: "claimed" });
 });
 
 scenario("replays and forks from a subgraph go as in memory", async ({ open }) => {

@@ -219,10 +219,10 @@ class Thread:
         run, writer = self._run_of(self.key), str(stored[0].get("value")).partition(":")[0]
         if version and run.journal.is_overtaken(version, writer):
             problem = f"thread '{self.name}' was written by another run or an update meanwhile"
-            run.failure = (  # write() does not retry a run that has failed
-                Denied(f"{problem}; this run's earlier steps are saved, so do not repeat its input")
-                if run.journal.has_saved and not run.is_update and run.journal.writer != "fork"
-                else Conflict(f"{problem}; try again, and use hold() to make runs take turns"))
+            advice = "try again, and use hold() to make runs take turns"
+            # write() does not retry a run that has failed.
+            run.failure = (_overtaken(problem) if _has_saved_input(run)
+                           else Conflict(f"{problem}; {advice}"))
             raise run.failure
         if self.ttl:
             self._free_expired()
@@ -274,17 +274,29 @@ class Thread:
                 "ttl": self.ttl}
 
     def _commit(self, entries: list[dict[str, Any]], depends_on: dict[str, int]) -> Reply:
+        run = self._run_of(self.key)
         try:
             return self.connection._call("group", {
-                "entries": entries, "depends_on": depends_on or None,
-                "token": self._run_of(self.key).token})
+                "entries": entries, "depends_on": depends_on or None, "token": run.token})
         except Denied as error:
+            if error.reason == "claimed" and _has_saved_input(run):
+                raise _overtaken(f"another run now holds thread '{self.name}'") from None
             cause = {"claimed": "another run holds it; use hold() to wait for it",
                      "stale_token": "this run no longer holds it"}.get(error.reason or "")
             if cause is None:
                 raise
             raise Denied(f"cannot write thread '{self.name}': {cause} ({error})",
                          error.reply) from None
+
+
+def _has_saved_input(run: Run) -> bool:
+    """True if repeating the run would add its input to the thread twice."""
+    return run.journal.has_saved and not run.is_update and run.journal.writer != "fork"
+
+
+def _overtaken(problem: str) -> Denied:
+    return Denied(f"{problem}; this run's earlier steps are saved, so do not repeat its input",
+                  {"reason": "overtaken"})
 
 
 def _with_checksum(key: str, text: str) -> str:

@@ -173,10 +173,9 @@ export class Thread {
   /** write() does not retry a run that has failed. */
   refuseOvertaken(run: WritingRun): never {
     const problem = `thread '${this.name}' was written by another run or an update meanwhile`;
-    run.failure =
-      run.journal.hasSaved && !run.isUpdate && run.journal.writer !== "fork"
-        ? new Denied(`${problem}; this run's earlier steps are saved, so do not repeat its input`)
-        : new Conflict(`${problem}; try again, and use hold() to make runs take turns`);
+    run.failure = hasSavedInput(run)
+      ? overtaken(problem)
+      : new Conflict(`${problem}; try again, and use hold() to make runs take turns`);
     throw run.failure;
   }
 
@@ -322,11 +321,14 @@ export class Thread {
   }
 
   private async commit(entries: JsonObject[], dependsOn?: Record<string, number>): Promise<number> {
-    const options = { depends_on: dependsOn, token: this.runOf(this.key).block?.grant.token };
+    const run = this.runOf(this.key);
+    const options = { depends_on: dependsOn, token: run.block?.grant.token };
     try {
       return (await this.connection.client.group(entries as never, options)).revision;
     } catch (error) {
       if (!(error instanceof Denied)) throw error;
+      if (error.reason === "claimed" && hasSavedInput(run))
+        throw overtaken(`another run now holds thread '${this.name}'`);
       const cause = {
         claimed: "another run holds it; use hold() to wait for it",
         stale_token: "this run no longer holds it",
@@ -336,6 +338,16 @@ export class Thread {
       throw new Denied(`${problem}: ${cause} (${error.message})`, error.reply);
     }
   }
+}
+
+/** True if repeating the run would add its input to the thread twice. */
+function hasSavedInput({ journal, isUpdate }: WritingRun): boolean {
+  return journal.hasSaved && !isUpdate && journal.writer !== "fork";
+}
+
+function overtaken(problem: string): Denied {
+  const advice = "this run's earlier steps are saved, so do not repeat its input";
+  return new Denied(`${problem}; ${advice}`, { reason: "overtaken" });
 }
 
 /** It covers the end of the key, so a record cannot stand in for another. */
