@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import contextvars
-import gc
 import itertools
 import threading
 import uuid
@@ -12,13 +11,15 @@ from typing import Any
 from unittest import mock
 
 from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.config import get_stream_writer
+from langgraph.errors import EmptyInputError
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, interrupt
 
 import waggle
 from program import PATIENCE, main
 from saver_test import CONFIG, SaverCase, State, one_step
-from waggle.langgraph import WaggleSaver
+from waggle.langgraph import HeldThread, WaggleSaver
 
 TURN = "langgraph/thread/t/turn"
 
@@ -182,24 +183,27 @@ class TurnTest(SaverCase):
             run = asyncio.create_task(one_step(self.saver, node).ainvoke({"messages": []}, CONFIG))
             await asyncio.wait([run])
 
+        def fail_to_start(call: Any) -> None:
+            try:
+                call(self.graph, None, CONFIG)
+            except EmptyInputError as error:
+                errors.append(error)  # its traceback keeps the run from being collected
+
+        errors: list[Exception] = []
         failing = one_step(self.saver, lambda state: 1 / 0)
         with mock.patch("waggle.langgraph._holds._TURN_TTL", 3600):
-            for end in (lambda: self.assertRaisesRegex(Exception, "no input", invoke, self.graph,
-                                                       None, CONFIG) or gc.collect(),
+            for end in (lambda: fail_to_start(invoke), lambda: fail_to_start(ainvoke),
                         lambda: self.assertRaises(ZeroDivisionError, invoke, failing,
                                                   {"messages": []}, CONFIG),
                         lambda: next(self.graph.stream({"messages": []}, CONFIG)),
                         lambda: asyncio.run(cancel())):
                 elsewhere(end)
                 self.wait_until_free()
+        self.assertEqual(len(errors), 2)
 
     def test_a_turn_is_renewed_during_a_node_but_not_for_an_abandoned_stream(self) -> None:
-        async def start() -> Any:
-            await anext(stream := self.graph.astream({"messages": []}, CONFIG))
-            return stream
-
         async def abandon() -> None:
-            stream = await asyncio.create_task(start())
+            await anext(stream := self.graph.astream({"messages": []}, CONFIG))
             await asyncio.to_thread(self.wait_until_free)
             await stream.aclose()
 
@@ -212,6 +216,74 @@ class TurnTest(SaverCase):
             self.wait_until_free()
             stream.close()
             asyncio.run(abandon())
+
+    def test_a_stream_keeps_its_turn_while_it_is_read(self) -> None:
+        def write_words(state: State) -> None:
+            for word in "abc":
+                get_stream_writer()(word)
+
+        def spend_most_of_the_ttl() -> None:
+            clock.monotonic.return_value += 3000
+            self.open_turn()._renew()
+            self.assertRaises(waggle.Conflict, self.connect().claim, TURN)
+            self.assertFalse(self.open_turn().lost)
+
+        async def read_in_tasks() -> None:
+            stream = graph.astream({"messages": []}, CONFIG, stream_mode="custom")
+            while await asyncio.wait_for(anext(stream, None), PATIENCE):
+                spend_most_of_the_ttl()
+
+        graph = one_step(self.saver, write_words)
+        self.enterContext(mock.patch("waggle.langgraph._holds._TURN_TTL", 3600))
+        # Sampling the stacks from a thread can deadlock CPython 3.11.
+        self.enterContext(mock.patch("sys._current_frames", side_effect=AssertionError))
+        clock = self.enterContext(mock.patch("waggle.langgraph._loops.time"))
+        clock.monotonic.return_value = 0
+        for _ in graph.stream({"messages": []}, CONFIG, stream_mode="custom"):
+            spend_most_of_the_ttl()
+        asyncio.run(read_in_tasks())
+        self.assertEqual(clock.monotonic.return_value, 6 * 3000)
+
+    def test_a_node_that_writes_its_own_thread_leaves_the_turn_to_its_run(self) -> None:
+        def node(state: State) -> State:
+            turn = self.open_turn()
+            self.saver.prune(["t"])
+            with self.saver.hold("t"):
+                pass
+            self.graph.update_state(CONFIG, {"messages": ["update"]})
+            self.assertIs(self.open_turn(), turn)
+            raise InterruptedError
+
+        for call in invoke, ainvoke:
+            with self.assertRaises(InterruptedError):
+                call(one_step(self.saver, node), {"messages": []}, CONFIG, durability="exit")
+
+    def test_no_run_can_start_between_the_turn_of_a_hold_and_its_claim(self) -> None:
+        def checked_take(held: Any, call: str) -> Any:
+            if type(held) is HeldThread:
+                self.assertIn(TURN, [one._scope[2] for one in self.saver._holds._open.copy()
+                                     if not one._ended.is_set()])
+            return take(held, call)
+
+        async def ahold() -> None:
+            async with self.saver.ahold("t"):
+                await asyncio.to_thread(self.wait_until_free)
+
+        take = HeldThread._take
+        with mock.patch.object(HeldThread, "_take", checked_take):
+            with self.saver.hold("t"):
+                self.wait_until_free()
+            asyncio.run(ahold())
+
+    def test_the_wait_of_a_hold_includes_that_for_its_turn(self) -> None:
+        self.connect().claim(TURN, ttl=0.3)
+        with mock.patch.object(HeldThread, "_start", autospec=True,
+                               side_effect=HeldThread._start) as start:
+            with self.saver.hold("t", wait=PATIENCE):
+                for_turn, for_thread = (call.args[2] for call in start.call_args_list)
+        self.assertEqual(for_turn, PATIENCE)
+        self.assertLess(for_thread, PATIENCE)
+        self.assertRaises(waggle.Rejected, self.enterContext, self.saver.hold("t", wait=-1))
 
     def test_a_run_that_has_lost_its_turn_goes_on_unless_it_is_overtaken(self) -> None:
         def lose_turn() -> None:

@@ -11,10 +11,11 @@ import test, { after, mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { AIMessage } from "@langchain/core/messages";
+import { RunnableLambda } from "@langchain/core/runnables";
 import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
 import { Command } from "@langchain/langgraph";
 import { BaseCheckpointSaver, InMemoryCache, MemorySaver } from "@langchain/langgraph-checkpoint";
-import { Conflict, Denied, NotFound, Overloaded, Unavailable } from "waggle-swarm";
+import { Conflict, Denied, NotFound, Overloaded, Rejected, Unavailable } from "waggle-swarm";
 import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
 
 import { Server } from "./server.mjs";
@@ -229,6 +230,63 @@ scenario("a turn ends however its run does", async ({ open }) => {
     await end();
     await saver.hold("t", () => undefined, { wait: PATIENCE });
   }
+});
+
+/** Outlasts the checks that end a turn, and fails if the saver has released its turn. */
+async function assertKeepsTurn(saver) {
+  await sleep(150);
+  assert([...saver.holds.held].some((turn) => !turn.ended.signal.aborted));
+}
+
+scenario("a run keeps its turn if LangGraph copies its config", async ({ open }) => {
+  const saver = open();
+  const config = { configurable: { thread_id: "t", checkpoint_ns: "ignored" } };
+  await duringRun(saver, () => assertKeepsTurn(saver), config);
+});
+
+scenario("a run keeps its turn between two steps, unless it stays idle", async ({ open }) => {
+  const [saver, cache, clock] = [open(), new InMemoryCache(), mock.method(performance, "now")];
+  const graph = new StateGraph(State)
+    .addNode("node", () => ({}), { cachePolicy: {} })
+    .addEdge(START, "node")
+    .compile({ checkpointer: saver, cache });
+  cache.get = async () => {
+    const now = performance.now();
+    clock.mock.mockImplementation(() => now);
+    await assertKeepsTurn(saver);
+    clock.mock.mockImplementation(() => now + 6000);
+    while (saver.holds.held.size > 0) await sleep(5);
+    return [];
+  };
+  const config = { ...CONFIG, durability: "exit" };
+  await graph.invoke({ messages: [] }, config).finally(() => clock.mock.restore());
+});
+
+scenario("graphs that are streamed in a sequence take turns", async ({ open }) => {
+  const saver = withTurns(open(), { ttl: "1h" });
+  const graph = oneStep(saver, State, () => assertKeepsTurn(saver));
+  const sequence = RunnableLambda.from((word) => ({ messages: [word] })).pipe(graph);
+  const { signal: reused } = new AbortController();
+  for (const signal of [undefined, reused, reused])
+    await Array.fromAsync(await sequence.stream("word", { ...CONFIG, signal }));
+  assert.equal((await graph.getState(CONFIG)).values.messages.length, 3);
+});
+
+scenario("a hold keeps its turn until it has the thread, within one wait", async ({ open }) => {
+  const saver = open();
+  const { client } = saver.holds;
+  const [claim, waits] = [client.claim.bind(client), []];
+  client.claim = (key, options) => {
+    waits.push(options.wait);
+    return key === TURN
+      ? claim(key, options)
+      : assertKeepsTurn(saver).then(() => claim(key, options));
+  };
+  await claim(TURN, { ttl: "300ms" });
+  await saver.hold("t", () => claim(TURN, { wait: PATIENCE }), { wait: PATIENCE });
+  assert(waits.pop() < PATIENCE);
+  assert(waits.reduce((sum, wait) => sum + wait) <= PATIENCE);
+  await assert.rejects(saver.hold("t", assert.fail, { wait: "soon" }), Rejected);
 });
 
 scenario("a run that has lost its turn goes on unless it is overtaken", async ({ open }) => {

@@ -21,12 +21,14 @@ from dataclasses import dataclass, field, replace
 from types import FrameType
 from typing import Any, TypeAlias, TypeVar, cast
 
+from langchain_core.runnables import ensure_config
+
 from .._extension import _native
 from ..errors import Conflict, Denied, NotFound, Overloaded, Rejected, Timeout, WaggleError
 from ..values import Duration, Reply, checked, make_call, seconds, to_json
 from ._connection import Connection
 from ._journal import Journal
-from ._loops import Entering, Loops
+from ._loops import Entering, Loops, Reader
 
 log = logging.getLogger("waggle")
 
@@ -178,48 +180,63 @@ class HeldThread:
             self._waiting = None
 
     def _refuse(self, error: BaseException) -> None:
+        self._granted.set_exception(self._explain(error))
+
+    def _explain(self, error: BaseException) -> BaseException:
         if isinstance(error, (Conflict, Timeout)) and self._outer and not self._outer.is_set():
-            error = Conflict("this block is inside another that already holds "
-                             f"'{self._scope[2]}', and that one did not end in time")
-        self._granted.set_exception(error)
+            return Conflict("this block is inside another that already holds "
+                            f"'{self._scope[2]}', and that one did not end in time")
+        return error
 
     def _renew(self) -> None:
         self._connection.claim_renew(self._scope[2], token=self.token)
 
 
+class _InOwnTurn(Exception):
+    """A node has asked for the turn that its run has."""
+
+
 class Turn(HeldThread):
     """A claim that makes other writers wait for a run, so that none builds on a part of it.
 
-    It is on a key that nobody writes. A run that loses its turn fails only if another overtakes it.
+    A run keeps it until it ends, or has been idle for _TURN_TTL. It is on a key that nobody writes,
+    so a run that loses its turn fails only if another overtakes it.
     """
 
-    def __init__(self, connection: Connection, scope: Scope, can_await: bool) -> None:
+    def __init__(self, connection: Connection, scope: Scope, can_await: bool,
+                 own: "Turn | None") -> None:
+        """`own` is the turn of the run whose node is asking, if any."""
         super().__init__(connection, scope)
-        turns = [one for one in _turns.get() if not one._ended.is_set()]
-        self._streams = [one for one in turns if one._scope == scope]
+        self.reader = Reader(None)  # of the run that keeps it
         self._can_await = can_await
+        self._is_in_node = bool(own)
+        turns = [one for one in _turns.get() if not one._ended.is_set()]
+        streams = [one for one in turns if one._scope == scope and one.reader.is_away()]
+        self._blocked = [own] if own else streams  # these runs cannot end while the caller waits
         _turns.set((*turns, self))  # a stream runs in the context of its reader
 
-    close = HeldThread._end
-
     def _take(self, call: str) -> Reply:
-        for earlier in self._streams:  # it cannot end while its reader waits
+        while self._blocked:
+            earlier = self._blocked.pop()
             for pause in earlier._pauses(self._can_await):
                 time.sleep(pause)
+            if self._is_in_node:
+                raise _InOwnTurn
             earlier._end()
-        self._streams.clear()
         return super()._take(call)
 
     def _refuse(self, error: BaseException) -> None:
         if isinstance(error, Conflict):
             error = Conflict(f"another run has not released '{self._scope[2]}', so nothing was "
                              "saved; try again, or use hold() to wait longer", error.reply)
-        elif isinstance(error, (Denied, Overloaded)):  # the writes may be allowed all the same
+        elif isinstance(error, (Denied, Overloaded, _InOwnTurn)):  # it may write all the same
             return self._granted.set_result(None)
         self._granted.set_exception(error)
 
     def _renew(self) -> None:
-        if self._loops.are_read():  # an abandoned stream must not keep its thread
+        if self.reader.is_away(_TURN_TTL) and not self._loops.have_tasks():
+            self._end()  # an abandoned stream must not keep its thread
+        else:
             super()._renew()
 
 
@@ -259,6 +276,15 @@ class Run:
         finally:
             if held:
                 del held._saves[save]
+
+    def join_claim(self, entering: Entering) -> None:
+        """Lets the claim wait for this run's saves, and forget the failures of the run before."""
+        if held := self.held:
+            held._runs.add(self)
+            held._loops.add(entering)
+            for failed in [*held._failures]:
+                if failed.startswith(self.namespace or ""):
+                    held._failures.pop(failed, None)
 
 
 def _release(claims: set[HeldThread], timeout: float | None) -> None:
@@ -316,31 +342,33 @@ class Holds:
                 run = block
             given[_RUN_KEY] = run = Run(run.scope, run.token, run.held, namespace, journal=journal)
             entering.tag(_RUN_KEY, run)
+        is_root = bool(entering.loop) and not namespace
+        needs_turn = (is_root or run.is_update) and not run.token and not run.has_waited
+        # An update needs its turn only for this read, and forks run side by side.
+        keeps_turn = not run.is_update and not given.get("checkpoint_id")
         turn = None
-        if (run.is_update or entering.loop and not namespace) and not (run.token or run.has_waited):
-            turn, run.has_waited = self._turn(key, 0, can_await), True
-            if not (run.is_update or given.get("checkpoint_id")):  # forks run side by side
-                run.held = turn
+        if needs_turn:
+            run.has_waited = True
+            turn = self._turn(key, _TURN_WAIT, can_await)
+            if keeps_turn:
+                run.held, turn.reader = turn, entering.reader
                 entering.at_end(turn._ended.set)  # the turn itself may refer to the loop
-        if is_new and run.held:
-            run.held._runs.add(run)
-            run.held._loops.add(entering)
-            for failed in [*run.held._failures]:
-                if failed.startswith(namespace):
-                    run.held._failures.pop(failed, None)
+        if is_new:
+            run.join_claim(entering)
         try:
             yield turn._granted if turn else None
-            turn = None if turn is run.held else turn
+        except BaseException:
+            keeps_turn = False
+            raise
         finally:
-            if turn:
+            if turn and not keeps_turn:
                 turn._end()
 
     @contextlib.contextmanager
     def hold(self, key: str, thread: object, ttl: Duration, wait: Duration) -> Iterator[HeldThread]:
         held = self._request(key, thread, ttl, wait)
-        with contextlib.closing(self._turn(key, wait, can_await=False)) as turn:
-            turn._granted.result()
-        held._start(ttl, wait, self._open)
+        with self._starting(held, ttl, seconds(wait), can_await=False) as turn:
+            turn.result()
         try:
             held._granted.result()
             with self._fenced(held):
@@ -366,9 +394,8 @@ class Holds:
             held._note_unsaved()
 
         held = self._request(key, thread, ttl, wait)
-        with contextlib.closing(self._turn(key, wait, can_await=True)) as turn:
-            await asyncio.wrap_future(turn._granted)
-        held._start(ttl, wait, self._open)
+        with self._starting(held, ttl, seconds(wait), can_await=True) as turn:
+            await asyncio.wrap_future(turn)
         try:
             await asyncio.wrap_future(held._granted)
             with self._fenced(held):
@@ -387,14 +414,36 @@ class Holds:
                 await asyncio.wrap_future(held._released)
         held._check()
 
-    def _turn(self, key: str, wait: Duration, can_await: bool) -> Turn:
-        turn = Turn(self._connection, self._scope(key + "/turn"), can_await)
-        turn._start(_TURN_TTL, max(seconds(wait), _TURN_WAIT), self._open)
+    @contextlib.contextmanager
+    def _starting(self, held: HeldThread, ttl: Duration, wait: float, can_await: bool
+                  ) -> Iterator[Future[None]]:
+        """Claims the thread once the block has waited for the future, a turn.
+
+        The turn lasts until the claim is decided, so that no run starts in between.
+        """
+        deadline = time.monotonic() + wait
+        turn_wait = wait if held._outer else max(wait, _TURN_WAIT)  # a held thread has no other run
+        turn = self._turn(held._scope[2], turn_wait, can_await)
+        try:
+            yield turn._granted
+            held._start(ttl, max(deadline - time.monotonic(), 0), self._open)
+        except BaseException as error:
+            turn._end()
+            raise held._explain(error) from None
+        held._granted.add_done_callback(lambda _: turn._end())
+
+    def _turn(self, key: str, wait: float, can_await: bool) -> Turn:
+        held = self.run_of(key, ensure_config()).held  # inside a node, that is the node's config
+        own = held if isinstance(held, Turn) and not held._ended.is_set() else None
+        turn = Turn(self._connection, self._scope(key + "/turn"), can_await, own)
+        turn._start(_TURN_TTL, wait, self._open)
         return turn
 
     def _request(self, key: str, thread: object, ttl: Duration, wait: Duration) -> HeldThread:
         if wait is None or ttl is None:
             raise Rejected("wait and ttl take a duration, such as 30 or '24h', and not None")
+        if seconds(wait) < 0:
+            raise Rejected(f"wait must not be negative; got {wait!r}")
         held = HeldThread(self._connection, self._scope(key), thread)
         # The context also reaches the tasks that a block starts, and the reader of a generator.
         outer = self.run_of(key).held

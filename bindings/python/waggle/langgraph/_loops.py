@@ -5,6 +5,7 @@ none of that, so this file, and no other, uses the private object that executes 
 import asyncio
 import os
 import sys
+import time
 import traceback
 import weakref
 from collections.abc import Callable
@@ -23,9 +24,27 @@ def _is_known(loop: Any) -> bool:
         return False
 
 
-def _running_frames() -> set[int]:
-    return {id(frame) for top in sys._current_frames().values()
-            for frame, _ in traceback.walk_stack(top)}
+class Reader:
+    """Whoever iterates over a run's stream. The run does not advance between two of its calls."""
+
+    def __init__(self, events: Any) -> None:
+        """`events` is the stream's queue. The run goes on when it finds that empty."""
+        self.away_since: float | None = None  # None until it gets an event, and once it asks again
+
+        def get_event(*arguments: Any, **options: Any) -> Any:
+            self.away_since = None
+            event = get(*arguments, **options)
+            self.away_since = time.monotonic()
+            return event
+
+        name = "get_nowait" if isinstance(events, asyncio.Queue) else "get"
+        get: Any = getattr(events, name, None)
+        if get:
+            setattr(events, name, get_event)
+
+    def is_away(self, seconds: float = 0) -> bool:
+        since = self.away_since
+        return since is not None and time.monotonic() - since >= seconds
 
 
 class Entering:
@@ -33,14 +52,13 @@ class Entering:
 
     def __init__(self) -> None:
         self.loop: Any = None
+        events = None
         for frame, _ in traceback.walk_stack(sys._getframe(1)):
             if frame.f_code.co_qualname.endswith(("PregelLoop.__enter__", "PregelLoop.__aenter__")):
-                if hasattr(loop := frame.f_locals["self"], "stack"):
-                    self.loop = loop
-                # The stream's frame or its task, but not so that it keeps the run alive.
-                self.reader = (id(frame.f_back) if hasattr(loop, "__exit__")
-                               else weakref.ref(asyncio.current_task()))
-                return
+                if frame.f_back and hasattr(frame.f_locals["self"], "stack"):
+                    self.loop, events = frame.f_locals["self"], frame.f_back.f_locals.get("stream")
+                break
+        self.reader = Reader(events)
 
     def tag(self, key: str, value: object) -> None:
         """The config that a saver reads with may be a copy, but tasks get theirs from this one."""
@@ -49,15 +67,22 @@ class Entering:
                 config["configurable"][key] = value
 
     def at_end(self, call: Callable[[], None]) -> None:
+        def on_error(*arguments: Any, **options: Any) -> Any:
+            call()
+            return report_error(*arguments, **options)
+
         self.loop.stack.callback(call)  # the first callback runs last, after all saves
-        weakref.finalize(self.loop, call)  # a loop that fails to start runs no callback
+        # A loop that fails to start runs no callback, but its run reports the error.
+        if manager := getattr(self.loop, "manager", None):
+            report_error, manager.on_chain_error = manager.on_chain_error, on_error
+        weakref.finalize(self.loop, call)
 
 
 class Loops:
     """The loops of one claim's runs, oldest first."""
 
     def __init__(self) -> None:
-        self._readers: dict[weakref.ref[Any], Any] = {}
+        self._readers: dict[weakref.ref[Any], Reader] = {}
         self._process = os.getpid()  # a forked child leaves the runs to its parent
         self._has_found = False
 
@@ -71,10 +96,10 @@ class Loops:
         loops = [loop() for loop in self._readers.copy()]
         return self._has_found and all(map(_is_known, filter(None, loops)))
 
-    def are_read(self) -> bool:
-        """True if a thread is inside one of their streams, or the task that started one goes on."""
-        return any(one() and not one().done() if callable(one) else one in _running_frames()
-                   for one in [self._readers.get(weakref.ref(loop)) for loop in self._open()])
+    def have_tasks(self) -> bool:
+        """True if an event loop is running a node or a save, which may block their reader."""
+        return any(asyncio.isfuture(task) and not task.done() and task.get_loop().is_running()
+                   for loop in self._open() for task in loop.submit.__self__.tasks.copy())
 
     def queued(self, kind: Any) -> int:
         """Counts the futures of that kind that may be saves, which can wait behind slow nodes."""
@@ -92,8 +117,7 @@ class Loops:
     def close(self) -> None:
         """Does what closing such a blocking stream would, unless another thread is running it."""
         for loop in self._saving_at_exit():
-            if (hasattr(loop, "__exit__")
-                    and self._readers[weakref.ref(loop)] not in _running_frames()):
+            if hasattr(loop, "__exit__") and self._readers[weakref.ref(loop)].is_away():
                 self._take_exits(loop).__exit__(GeneratorExit, GeneratorExit(), None)
 
     async def aclose(self) -> None:

@@ -66,10 +66,12 @@ class WaggleSaver(BaseCheckpointSaver[Any], Closing):
              ttl: Duration = _DEFAULT_TTL) -> contextlib.AbstractContextManager[HeldThread]:
         """Makes the block the only writer of a thread, given by its id or a run's config.
 
-        Raises Conflict if another run still holds it after `wait`. If this process dies or is
-        paused, the thread is free after `ttl`, and the block's later writes raise Denied. The
-        block ends once its runs' saves are done, and raises if its latest run failed to save.
-        It stops and saves a stream with durability="exit" that is still open.
+        Waits up to `wait` for another hold. For a run in progress, or a hold that is waiting, it
+        waits up to 10 s in all if `wait` is shorter. Then it raises Conflict.
+
+        If this process dies or is paused, the thread is free after `ttl`, and the block's later
+        writes raise Denied. The block ends once its runs' saves are done, and raises if its latest
+        run failed to save. It stops and saves a stream with durability="exit" that is still open.
         """
         return self._holds.hold(self._thread(thread).key, thread, ttl, wait)
 
@@ -212,7 +214,7 @@ class WaggleSaver(BaseCheckpointSaver[Any], Closing):
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         """Keeps the latest checkpoint of each namespace, or with "delete" none.
 
-        Raises Conflict at a thread that another run holds.
+        Raises Conflict at a thread that is held, or whose run does not end within 10 s.
         """
         if strategy not in ("keep_latest", "delete"):
             raise Rejected(f"unknown strategy {strategy!r}; use 'keep_latest' or 'delete'")

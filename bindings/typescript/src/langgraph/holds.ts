@@ -9,8 +9,9 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { type Client, type ClientOptions, Conflict, Denied, type Duration } from "waggle-swarm";
-import { type GrantReply, NotFound, Overloaded, Timeout } from "waggle-swarm";
+import { type GrantReply, NotFound, Overloaded, Rejected, Timeout } from "waggle-swarm";
 
+import { millis } from "../values.js";
 import { RepeatingClient } from "./connection.js";
 import { Journal } from "./journal.js";
 
@@ -21,7 +22,7 @@ const TURN_TTL = 5_000;
 const TURN_WAIT = 10_000; // it outlasts the turn of a process that was killed
 
 export interface ThreadHoldOptions {
-  /** How long to wait for another hold; not at all by default. A run gets at least 10 s. */
+  /** How long to wait in all; 0 by default. The wait for a run in progress is at least 10 s. */
   wait?: Duration;
   /** The thread is free this long after the last renewal; 30 s by default. */
   ttl?: Duration;
@@ -110,6 +111,37 @@ function watchSteps(config: RunnableConfig): () => boolean {
     listen(...args);
   };
   return isInStep;
+}
+
+// Whether more than one run has had a signal. invoke() and stream() make one for each run, but a
+// graph that is streamed as part of a sequence gets its caller's.
+const isShared = new WeakMap<AbortSignal, boolean>();
+
+/**
+ * Returns where a run is. Until it ends, LangGraph waits for its next event with a listener on the
+ * given signal, which all copies of the config have. That listener is new for each event, so only
+ * its code identifies it.
+ */
+function watchRun(config: RunnableConfig): () => "in a step" | "between steps" | "ended" {
+  const given = config.signal;
+  if (given) isShared.set(given, isShared.has(given));
+  const readerCode = String(listenersOf(given)[0]);
+  const isInStep = watchSteps(config);
+  return () => {
+    if (isInStep()) return "in a step";
+    const listeners = given && !isShared.get(given) ? listenersOf(given) : [];
+    if (!listeners.some((one) => String(one) === readerCode)) return "ended";
+    // If this config is a copy, the steps listen to the given signal too.
+    return listeners.length > 1 ? "in a step" : "between steps";
+  };
+}
+
+function waitMillis(wait: Duration): number {
+  try {
+    return millis(wait);
+  } catch (error) {
+    throw new Rejected((error as Error).message); // millis() has another copy of the class
+  }
 }
 
 /** What the writes of one run of a graph, or of one update, share. Any other call is a run of its own. */
@@ -240,20 +272,30 @@ export class Holds {
     return run;
   }
 
-  /** A run keeps its turn. Forks run side by side, and an update needs it only for its read. */
+  /** A run keeps its turn until it ends, or has been idle for TURN_TTL. */
   async awaitTurn(key: string, config: RunnableConfig, run: Run): Promise<void> {
     if (run.block || run.onIdle) return;
+    const signal = config.signal && AbortSignal.any([config.signal]); // a client leaves a listener
+    // An update needs its turn only for its read, and forks run side by side.
     const keeps = !run.isUpdate && !config.configurable!.checkpoint_id;
-    const turn = await this.takeTurn(key, { signal: config.signal });
+    const phaseOf = keeps ? watchRun(config) : () => "ended";
+    const turn = await this.takeTurn(key, TURN_WAIT, signal);
     run.turn = turn ?? run.turn;
-    const isInStep = keeps ? watchSteps(config) : () => false;
+    let busyAt = performance.now();
     const endIfIdle = () => {
-      if (run.calls > 0 || isInStep()) return;
-      clearInterval(timer);
-      void turn?.release();
+      const phase = phaseOf();
+      if (run.calls > 0 || phase === "in a step") busyAt = performance.now();
+      else if (phase === "ended" || performance.now() - busyAt > TURN_TTL) {
+        clearInterval(timer);
+        void turn?.release();
+      }
     };
     const timer = setInterval(endIfIdle, RETRY_PAUSE); // a run can end with nothing to save
-    run.onIdle = keeps ? () => setImmediate(endIfIdle) : endIfIdle;
+    run.onIdle = () => {
+      busyAt = performance.now();
+      if (keeps) setImmediate(endIfIdle);
+      else endIfIdle();
+    };
   }
 
   async hold<T>(
@@ -261,9 +303,8 @@ export class Holds {
     work: (held: HeldThread) => T | Promise<T>,
     options: ThreadHoldOptions = {},
   ): Promise<T> {
-    void (await this.takeTurn(key, options))?.release();
     // A call that a block has started in the background is in its context too, and may wait for it.
-    const block = await this.claim(key, options).catch((error) => {
+    const block = await this.claimInTurn(key, options).catch((error) => {
       if (!this.runOf(key).block || !(error instanceof Conflict || error instanceof Timeout))
         throw error;
       throw new Conflict(`this call is inside another that already holds '${key}'`);
@@ -289,12 +330,26 @@ export class Holds {
     await this.client.close();
   }
 
+  /** The turn lasts until the claim is decided, so that no run starts in between. */
+  private async claimInTurn(key: string, options: ThreadHoldOptions): Promise<Block> {
+    const wait = waitMillis(options.wait ?? 0);
+    const deadline = performance.now() + wait;
+    // A held thread has no other run.
+    const turnWait = this.runOf(key).block ? wait : Math.max(wait, TURN_WAIT);
+    const turn = await this.takeTurn(key, turnWait, options.signal);
+    try {
+      return await this.claim(key, { ...options, wait: Math.max(deadline - performance.now(), 0) });
+    } finally {
+      void turn?.release();
+    }
+  }
+
   /** Nobody writes its key, so a run that loses its turn fails only if another overtakes it. */
-  private async takeTurn(thread: string, { wait, signal }: ThreadHoldOptions) {
+  private async takeTurn(thread: string, wait: number, signal?: AbortSignal) {
     const [key, own] = [`${thread}/turn`, running.getStore()?.turn];
     if (own?.grant.pattern === key && !own.ended.signal.aborted) return; // this is one of its nodes
     // A call that does not wait notices a stalled connection sooner.
-    for (const patience of [0, TURN_WAIT, wait ?? 0])
+    for (const patience of [0, wait])
       try {
         return await this.claim(key, { wait: patience, ttl: TURN_TTL, signal });
       } catch (error) {

@@ -97,10 +97,12 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Makes `work` the only writer of a thread. Throws Conflict if another run still holds it after
-   * `wait`. If this process dies or is paused, the thread is free after `ttl`, and later writes of
-   * `work` throw Denied. It ends once its runs' saves are done, and throws if the latest run failed
-   * to save.
+   * Makes `work` the only writer of a thread. Waits up to `wait` for another hold. For a run in
+   * progress, or a hold that is waiting, it waits up to 10 s in all if `wait` is shorter. Then it
+   * throws Conflict.
+   *
+   * If this process dies or is paused, the thread is free after `ttl`, and later writes of `work`
+   * throw Denied. It ends once its runs' saves are done, and throws if the latest run failed to save.
    */
   async hold<T>(
     thread: ThreadOrConfig,
@@ -313,7 +315,10 @@ export class WaggleSaver extends BaseCheckpointSaver {
     await this.thread(id).delete();
   }
 
-  /** Keeps the latest checkpoint of each namespace. Throws Conflict at a thread that is held. */
+  /**
+   * Keeps the latest checkpoint of each namespace. Throws Conflict at a thread that is held, or
+   * whose run does not end within 10 s.
+   */
   async prune(ids: string | readonly string[]): Promise<void> {
     for (const thread of [ids].flat().map((id) => this.thread(id))) {
       // The claim protects a run that has started from an old checkpoint.
