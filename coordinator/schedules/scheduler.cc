@@ -111,6 +111,9 @@ void Scheduler::change_timer(Timer& timer, const std::shared_ptr<const Schedule>
   timer.info.paused = before.info.paused;
   timer.info.running = before.info.running;
   timer.serving = before.serving;
+  // A request for a round adds no task.
+  if (timer.info.adds_tasks())
+    timer.served_request = std::max(stored.served_request, before.request);
   if (!timer.on_wall_clock()) return timer.begin(now, wall_millis);
   timer.backlog = before.backlog;
   timer.dropped = before.dropped;
@@ -216,7 +219,8 @@ void Scheduler::Timer::fill_backlog(std::int64_t wall_millis) {
       found.push_back(upcoming);
   }
   backlog.append_range(found);
-  for (; backlog.size() > most; dropped = true) backlog.pop_front();
+  if (backlog.size() > most) dropped = true;
+  while (backlog.size() > most) backlog.pop_front();
 }
 
 void Scheduler::Timer::follow_wall_clock(Instant now, std::int64_t wall_millis) {
@@ -317,7 +321,7 @@ void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
     note_change(index);
   timer.info.running = false;
   if (timer.serving)
-    timer.served_request = timer.serving;
+    timer.served_request = std::max(timer.served_request, timer.serving);
   else
     timer.skip_missed(now, wall_millis);
   timer.info.partly_decided = is_partly_decided(report);

@@ -184,6 +184,23 @@ BOOST_AUTO_TEST_CASE(a_round_by_hand_leaves_the_rhythm_alone_and_survives_a_rest
   BOOST_TEST(stored.at(0).runs == 2U);
 }
 
+BOOST_AUTO_TEST_CASE(a_schedule_can_turn_to_tasks_while_its_round_by_hand_is_open) {
+  Scheduler scheduler({});
+  Schedule schedule = every_minute();
+  ScheduleRecords records{{"jobs", {std::make_shared<const Schedule>(schedule)}}};
+  for (const int request : {1, 2}) {
+    records["jobs"].request = Revision(request);
+    scheduler.apply(SwarmId("s"), records, Instant{0}, 0);
+    BOOST_TEST(scheduler.start_due(Instant{0}, 0).size() == (request == 1 ? 1U : 0U));
+    schedule.task = R"({"title":"t"})";
+    records["jobs"].schedule = std::make_shared<const Schedule>(schedule);
+    scheduler.apply(SwarmId("s"), records, Instant{0}, 0);
+  }
+  scheduler.finish(0, {}, Instant{1}, 1);
+  BOOST_TEST(scheduler.due_tasks(Instant{1}, 1).empty());
+  BOOST_TEST(scheduler.status(Instant{1}, 1).at(0).runs == 2U);
+}
+
 BOOST_AUTO_TEST_CASE(a_zone_inside_a_cron_expression_is_taken_or_gets_advice) {
   Schedule schedule{RoundOptions(), "jobs", SwarmId("s"), {Key("*")}};
   for (const char* cron : {"CRON_TZ=Asia/Tokyo 0 9 * * *", " TZ=Asia/Tokyo\t0 9 * * *"}) {
