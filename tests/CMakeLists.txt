@@ -8,7 +8,7 @@ add_library(waggle_test_main OBJECT main.cc)
 target_compile_definitions(waggle_test_main PUBLIC BOOST_TEST_DYN_LINK)
 target_link_libraries(waggle_test_main PUBLIC Boost::unit_test_framework)
 
-# Test code runs once, so optimizing it takes longer than it saves.
+# Most test code runs once, so optimizing it takes longer than it saves.
 set(test_options "$<$<BOOL:${WAGGLE_FAST_BUILD}>:-O0>")
 waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle_test_main
   OPTIONS ${test_options})
@@ -132,10 +132,11 @@ function(waggle_one_unit)
   endif()
 endfunction()
 
-# waggle_test_program(<name> SOURCES <file>... [LIBS <target>...])
+# waggle_test_program(<name> SOURCES <file>... [LIBS <target>...] [OPTIMIZED])
 # builds an executable of Boost.Test cases. WAGGLE_TEST_DIR is the folder of its CMakeLists.txt.
+# OPTIMIZED is for one that spends its time in its own oracles, or in templates of the product.
 function(waggle_test_program name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LIBS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "OPTIMIZED" "" "SOURCES;LIBS")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_SOURCES)
     message(FATAL_ERROR "${name}: SOURCES are needed; unknown: '${arg_UNPARSED_ARGUMENTS}'")
   endif()
@@ -143,9 +144,13 @@ function(waggle_test_program name)
   add_executable(${name} ${arg_SOURCES})
   target_compile_definitions(${name} PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
   target_link_libraries(${name} PRIVATE waggle_test_main ${arg_LIBS})
-  target_compile_options(${name} PRIVATE ${test_options})
   waggle_one_unit(${name})
-  waggle_use_precompiled(waggle_test_pch ${name})
+  if(arg_OPTIMIZED)
+    waggle_use_precompiled(waggle_pch ${name})
+  else()
+    target_compile_options(${name} PRIVATE ${test_options})
+    waggle_use_precompiled(waggle_test_pch ${name})
+  endif()
 endfunction()
 
 # waggle_test(NAME <name> <arguments of waggle_test_program>

@@ -1,2 +1,2 @@
 waggle_sources(sources)
-waggle_test(NAME base_test SOURCES ${sources} LIBS waggle_protocol PkgConfig::libsodium)
+waggle_test(OPTIMIZED NAME base_test SOURCES ${sources} LIBS waggle_protocol PkgConfig::libsodium)

@@ -1,5 +1,5 @@
 waggle_sources(sources)
-waggle_test(NAME crdt_test SPLIT crdt SOURCES ${sources} LIBS waggle_protocol)
+waggle_test(OPTIMIZED NAME crdt_test SPLIT crdt SOURCES ${sources} LIBS waggle_protocol)
 
 # Laws by random schedules: WAGGLE_SCHEDULES and WAGGLE_SEED choose how many and which.
 waggle_set_tests("oracle|laws" LABELS property)

@@ -1,5 +1,5 @@
 waggle_sources(sources EXCEPT schema/schema_suite.cc)
-waggle_test(NAME resolver_test SPLIT resolver SOURCES ${sources} LIBS waggle_resolver)
+waggle_test(OPTIMIZED NAME resolver_test SPLIT resolver SOURCES ${sources} LIBS waggle_resolver)
 
 # Laws by random schedules: WAGGLE_SCHEDULES and WAGGLE_SEED choose how many and which.
 waggle_set_tests("json_merge|json_patch|character_merge|diff3|text_diff" LABELS property)
