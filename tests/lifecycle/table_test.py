@@ -318,7 +318,10 @@ def check(scene: Scene, row: Row) -> None:
         row.prepare(scene)
     scene.worker = scene.start_worker(row)
     if row.starts:
-        scene.reached("started")
+        started = (scene.directory / "started").exists
+        scene.until(lambda: started() or scene.worker.process.poll() is not None, "the start")
+        if not started():
+            scene.fail(f"the worker ended early: {''.join(scene.worker.err.rest())}")
     if row.event:
         row.event(scene)
     if row.outcome:

@@ -17,10 +17,11 @@ class Throttling(program.Case):
 
     def test_all_tasks_survive_an_outage_with_one_call_per_worker_and_wait(self):
         wait, workers = program.by_tier(0.5, 5), 4
-        refused, ends_at = [], time.monotonic() + program.by_tier(3, 60)
+        refused, outage = [], program.by_tier(3, 60)
 
         def ask(task):
-            if (now := time.monotonic()) < ends_at:
+            now = time.monotonic()
+            if not refused or now < refused[0] + outage:
                 refused.append(now)
                 raise waggle.Throttled(str(wait))
 

@@ -89,7 +89,8 @@ class Coordinator {
     const config = join(this.#directory, "waggle.toml");
     writeFileSync(config, this.config, { mode: 0o600 });
     const addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"];
-    const paths = ["--config", config, "--data", this.store];
+    const store = this.flags.includes("--memory") ? [] : ["--data", this.store];
+    const paths = ["--config", config, ...store];
     const args = ["serve", "--json", "--timeout", "40s", ...addresses, ...paths, ...this.flags];
     this.process = spawn(PROGRAM, args, { env, stdio: ["ignore", "pipe", "ignore"] });
     this.exited = once(this.process, "exit");

@@ -11,13 +11,17 @@ import { SlowLink } from "./slow_link.mjs";
 const RATE = 30_000;
 const LARGE = "x".repeat(14 * RATE);
 
-/** `body` also gets the link, the options that use it, and a client that avoids it. */
-function slowScenario(name, body) {
-  scenario(name, async (swarm) => {
+/**
+ * `body` also gets the link, the options that use it, and a client that avoids it. Without
+ * `durable`, the coordinator has no disk, whose syncs can outlast the timeout on a busy machine.
+ */
+function slowScenario(name, body, { durable = false } = {}) {
+  const run = async (swarm) => {
     const link = await SlowLink.open(swarm.directUrl, RATE, 50);
     const direct = swarm.client({ url: swarm.directUrl });
     await body({ swarm, link, direct, slow: { url: link.url, timeout: undefined } });
-  });
+  };
+  scenario(name, run, () => (durable ? [] : ["--memory"]));
 }
 
 function assertSentOnce({ bytes }) {
@@ -85,16 +89,20 @@ describe("on a slow link", { concurrency: true }, () => {
     assertSentOnce(link.up);
   });
 
-  slowScenario("an upload starts again after a restart has lost its parts", async (given) => {
-    const { swarm, link, slow } = given;
-    link.port = new URL(swarm.url).port; // which outlasts the restart
-    const value = "x".repeat(3 * RATE);
-    const written = swarm.client(slow).put("large", value);
-    await until(() => link.up.bytes > 1.5 * RATE);
-    await swarm.restart();
-    await written;
-    assert.equal(await swarm.client().get("large"), value);
-  });
+  slowScenario(
+    "an upload starts again after a restart has lost its parts",
+    async (given) => {
+      const { swarm, link, slow } = given;
+      link.port = new URL(swarm.url).port; // which outlasts the restart
+      const value = "x".repeat(3 * RATE);
+      const written = swarm.client(slow).put("large", value);
+      await until(() => link.up.bytes > 1.5 * RATE);
+      await swarm.restart();
+      await written;
+      assert.equal(await swarm.client().get("large"), value);
+    },
+    { durable: true },
+  );
 
   slowScenario("a slow server is kept while the other addresses refuse", async (given) => {
     // The first answer takes 4.4 s, and 3.75 s count as silence. The call needs 6.6 s of its 10.

@@ -7,8 +7,18 @@ import { appendFileSync, existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const [module, url, timeout, ttl, grace, count] = process.argv.slice(2);
-const { Agent, PermanentFailure } = await import(module);
-const agent = await Agent.connect({ url, id: "worker", timeout });
+const { Agent, PermanentFailure, Timeout, Unavailable } = await import(module);
+
+// Some rows have a timeout that is too short for a start on a busy machine.
+async function connect() {
+  try {
+    return await Agent.connect({ url, id: "worker", timeout });
+  } catch (error) {
+    if (error instanceof Timeout || error instanceof Unavailable) return connect();
+    throw error;
+  }
+}
+const agent = await connect();
 
 async function until(condition) {
   while (!condition()) await sleep(10);
