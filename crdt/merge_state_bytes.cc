@@ -20,7 +20,7 @@ using SharePlace = MergeState::Shares::const_iterator;
 
 // Returns nothing if a share of `base` is gone.
 std::optional<std::vector<SharePlace>> changed_shares(const MergeState::Shares& base,
-                                                             const MergeState::Shares& shares) {
+                                                      const MergeState::Shares& shares) {
   std::vector<SharePlace> changed;
   auto old = base.begin();
   for (auto share = shares.begin(); share != shares.end(); ++share) {
@@ -35,8 +35,8 @@ std::optional<std::vector<SharePlace>> changed_shares(const MergeState::Shares& 
 void write_shares(ByteWriter& out, const std::vector<SharePlace>& shares, bool with_runs) {
   for (auto first = shares.begin(); first != shares.end();) {
     const PathHash path = (*first)->first.first;
-    const auto end = std::find_if(
-        first, shares.end(), [path](SharePlace one) { return one->first.first != path; });
+    const auto end = std::find_if(first, shares.end(),
+                                  [path](SharePlace one) { return one->first.first != path; });
     out.number(static_cast<std::uint64_t>(end - first));
     out.number(path);
     for (std::string_view last; first != end; last = (*first++)->first.second.value()) {
@@ -89,9 +89,8 @@ void write_merge_state(ByteWriter& out, const MergeState& state, const MergeStat
   const std::uint8_t kept = (changed ? kKeepsShares : 0) | (keeps_stamps ? kKeepsStamps : 0) |
                             (keeps_clock ? kKeepsClock : 0);
   if (!changed) changed = changed_shares({}, shares);
-  const bool with_runs = std::ranges::any_of(*changed, [](SharePlace one) {
-    return one->second != OfferedTotal{one->second.total};
-  });
+  const bool with_runs = std::ranges::any_of(
+      *changed, [](SharePlace one) { return one->second != OfferedTotal{one->second.total}; });
   out.u8(kept | (with_runs ? kHasRuns : 0));
   write_shares(out, *changed, with_runs);
   if (!keeps_stamps) {
