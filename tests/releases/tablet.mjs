@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 
 const [path, step, url, deadUrl] = process.argv.slice(2);
 const { Agent, Client } = await import(path);
-const open = (url) => Agent.connect({ url, id: "tablet", storage: "tablet", onError() {} });
+const open = (at) => Agent.connect({ url: at, id: "tablet", storage: "tablet", onError() {} });
 const CARDS = {
   "card/1": { title: "nest", done: true },
   "card/2": new Uint8Array([1, 2]),
