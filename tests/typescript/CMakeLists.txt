@@ -29,3 +29,5 @@ set_property(TEST typescript_browser_test typescript_page_end_test typescript_ta
   typescript_reloads_test typescript_typing_test APPEND PROPERTY FIXTURES_REQUIRED dashboard)
 set_tests_properties(typescript_runtimes_test PROPERTIES LABELS long)
 waggle_busy_tests("_(browser|package|page_end|tabs|typing)_test")
+# Chromium gives a closing page little time for its handlers, however busy the machine is.
+set_tests_properties(typescript_page_end_test PROPERTIES RUN_SERIAL ON)
