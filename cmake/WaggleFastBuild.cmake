@@ -14,9 +14,10 @@ function(waggle_precompile name)
   target_compile_options(${name} PRIVATE ${arg_OPTIONS})
   target_precompile_headers(${name} PRIVATE
     <algorithm> <array> <atomic> <charconv> <chrono> <cmath> <condition_variable> <cstdint>
-    <cstring> <deque> <expected> <filesystem> <flat_map> <fstream> <functional> <limits> <map> <memory> <mutex>
-    <optional> <ranges> <set> <span> <sstream> <string> <string_view> <thread> <tuple>
-    <unordered_map> <unordered_set> <utility> <variant> <vector> <fmt/format.h> ${arg_HEADERS})
+    <cstring> <deque> <expected> <filesystem> <flat_map> <fstream> <functional> <limits> <map>
+    <memory> <mutex> <optional> <ranges> <set> <span> <sstream> <string> <string_view> <thread>
+    <tuple> <unordered_map> <unordered_set> <utility> <variant> <vector> <fmt/format.h>
+    ${arg_HEADERS})
 endfunction()
 
 # waggle_use_precompiled(<name> <target>...); the targets need the LIBS and OPTIONS of <name>.
