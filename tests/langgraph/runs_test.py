@@ -25,7 +25,7 @@ TURN = "langgraph/thread/t/turn"
 
 
 def asking(saver: Any, depth: int = 0, persists: bool | None = None) -> Any:
-    """A graph that notes a word and then asks, inside so many others."""
+    """A graph that adds a message and then interrupts, nested as a subgraph to the given depth."""
     builder = StateGraph(State).add_sequence([
         ("note", lambda state: {"messages": ["noted"]}),
         ("ask", lambda state: {"messages": [interrupt("?")]})]).add_edge(START, "note")
