@@ -17,7 +17,9 @@ target_link_libraries(waggle_base
   PRIVATE PkgConfig::libsodium PkgConfig::libxxhash PkgConfig::libzstd PkgConfig::liblz4
           PkgConfig::zlib nlohmann_json::nlohmann_json
           # Their compiler flags could keep the precompiled header from being used.
-          "$<LINK_ONLY:${abseil}>" "$<LINK_ONLY:CapnProto::kj>" stdc++exp)
+          "$<LINK_ONLY:${abseil}>" "$<LINK_ONLY:CapnProto::kj>"
+          # Stack traces need arithmetic helpers that Debian 12's libgcc_s lacks and libgcc.a has.
+          stdc++exp gcc)
 # A failed assertion of the standard library names no caller, so check.cc reports it with the stack.
 target_link_options(waggle_base INTERFACE LINKER:--wrap=_ZSt21__glibcxx_assert_failPKciS0_S0_)
 target_include_directories(waggle_base SYSTEM
