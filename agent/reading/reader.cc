@@ -33,8 +33,9 @@ void Reader::when_readable(const ReadCommand& command, std::function<void()> ser
   if (link_.ended())
     return step_.fail(command.request,
                       {Code::kUnavailable, why_waiting(command) + "; " + link_.ended_error().text});
-  waiting_.push_back({command, step_.in(std::max<std::int64_t>(command.timeout_millis, 0)), begun,
-                      std::move(serve), read_command_bytes(command)});
+  const Instant deadline = step_.in(std::max<std::int64_t>(command.timeout_millis, 0));
+  wake_ = std::min(next_wake(), deadline);
+  waiting_.push_back({command, deadline, begun, std::move(serve), read_command_bytes(command)});
   waiting_bytes_ += waiting_.back().bytes;
   follower_.sync_soon();
 }
@@ -117,9 +118,7 @@ void Reader::on_replica_changed() {
 }
 
 Instant Reader::next_wake() const {
-  Instant wake = Instant::never();
-  for (const WaitingRead& read : waiting_) wake = std::min(wake, read.deadline);
-  return wake;
+  return waiting_.empty() ? Instant::never() : wake_;
 }
 
 void Reader::tick() {
@@ -131,6 +130,8 @@ void Reader::tick() {
     waiting_bytes_ -= read.bytes;
     return true;
   });
+  wake_ = Instant::never();
+  for (const WaitingRead& read : waiting_) wake_ = std::min(wake_, read.deadline);
 }
 
 void Reader::on_ended(const Error& error) {

@@ -61,6 +61,7 @@ class Reader final : public Component {
   ValueLoader& values_;
   std::vector<WaitingRead> waiting_;
   std::size_t waiting_bytes_ = 0;
+  Instant wake_ = Instant::never();  // no waiting read has an earlier deadline
 };
 
 }  // namespace waggle::agent_core

@@ -25,6 +25,7 @@ void SyncClient::request(const SyncCommand& command) {
   if (Status valid = check(command); !valid)
     return step_.fail(command.request, std::move(valid.error()));
   const std::int64_t time = command.timeout_millis > 0 ? command.timeout_millis : kConnectMillis;
+  wake_ = next_wake();
   open_.push_back({command, step_.in(time), Instant::never()});
   send(open_.back());
 }
@@ -44,11 +45,13 @@ void SyncClient::send(OpenSync& sync) {
   sync.resend_at = step_.in_about(
       std::clamp<std::int64_t>(kSyncResendMillis * std::ssize(open_) / kSyncResendsAtOnce,
                                kSyncResendMillis, 10 * kSyncResendMillis));
+  wake_for(sync);
   if (!link_.attached()) return;
   const SyncCommand& command = sync.command;
   if (std::exchange(sync.sent_in, link_.session()) != link_.session())
     sync.deadline =
         step_.in(report_wait_millis(command.timeout_millis, link_.welcome().longest_round_millis));
+  wake_for(sync);
   SyncRequest request = command;
   request.session = link_.session();
   link_.send(make_message(std::move(request)));
@@ -85,13 +88,18 @@ void SyncClient::on_ended(const Error& error) {
 
 void SyncClient::on_rate_limited(RequestId request, Instant retry_at) {
   for (OpenSync& sync : open_)
-    if (sync.command.request == request) sync.resend_at = retry_at;
+    if (sync.command.request == request) {
+      sync.resend_at = retry_at;
+      wake_for(sync);
+    }
+}
+
+void SyncClient::wake_for(const OpenSync& sync) {
+  wake_ = std::min({wake_, sync.deadline, sync.resend_at});
 }
 
 Instant SyncClient::next_wake() const {
-  Instant wake = Instant::never();
-  for (const OpenSync& sync : open_) wake = std::min({wake, sync.deadline, sync.resend_at});
-  return wake;
+  return open_.empty() ? Instant::never() : wake_;
 }
 
 void SyncClient::tick() {
@@ -104,6 +112,8 @@ void SyncClient::tick() {
     if (step_.now() >= sync.resend_at) send(sync);
     return false;
   });
+  wake_ = Instant::never();
+  for (const OpenSync& sync : open_) wake_for(sync);
 }
 
 }  // namespace waggle::agent_core

@@ -36,12 +36,14 @@ class SyncClient final : public Component {
   [[nodiscard]] Status check(const SyncCommand& command) const;
   void fail(const OpenSync& sync, Error error);
   void send(OpenSync& sync);
+  void wake_for(const OpenSync& sync);
   // False if the request is not open.
   bool close(RequestId request);
 
   Step& step_;
   SessionLink& link_;
   std::vector<OpenSync> open_;
+  Instant wake_ = Instant::never();  // no open request is due earlier
 };
 
 }  // namespace waggle::agent_core
