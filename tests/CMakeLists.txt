@@ -68,6 +68,7 @@ function(waggle_add_test name)
   # Signals are left to the sanitizers and to CTest, which name them better than Boost.Test.
   list(APPEND arg_ENVIRONMENT BOOST_TEST_CATCH_SYSTEM_ERRORS=no
     "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>"
+    "NODE_COMPILE_CACHE=${PROJECT_BINARY_DIR}/tests/node_cache"
     "PYTHONPYCACHEPREFIX=${PROJECT_BINARY_DIR}/tests/pycache" PYTHONDONTWRITEBYTECODE=)
   add_test(NAME ${name} COMMAND ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES

@@ -28,7 +28,7 @@ inline std::uint64_t first_seed() {
   return from_environment("WAGGLE_SEED", 1);
 }
 
-inline std::uint64_t schedules(std::uint64_t in_short_tier = 2'000,
+inline std::uint64_t schedules(std::uint64_t in_short_tier = 500,
                                std::uint64_t in_long_tier = 20'000) {
   return from_environment("WAGGLE_SCHEDULES", pick(in_short_tier, in_long_tier));
 }

@@ -83,7 +83,7 @@ BOOST_AUTO_TEST_CASE(damaged_copies_of_the_corpus_pass) {
 
 BOOST_AUTO_TEST_CASE(short_inputs_pass) {
   Prng prng(8);
-  for (std::size_t size = 0; size < 200; ++size) {
+  for (std::size_t size = 0; size < 200; size += size < 16 ? 1 : tier::pick(13, 1)) {
     std::string bytes(size, '\0');
     replay_input(bytes);
     for (char& byte : bytes) byte = static_cast<char>(prng.next());

@@ -24,6 +24,10 @@ NOT_COMPARED = {
         "swarm_summary why",
     "It ends the agent.": "swarm_delete",
 }
+# A member is between an admin and a worker, and an auditor is a reader of all keys.
+COMPARED = [name for name in ACCESS if program.LONG_TIER or name not in ("member", "auditor")]
+# C++ has the same core as Python.
+COMPARED_IN_CPP = program.by_tier(["admin"], ["admin", "observer", "prefix"])
 
 
 class ParityTest(program.Case):
@@ -35,10 +39,10 @@ class ParityTest(program.Case):
 
     def compare(self, topic):
         testbed = Testbed(self)
-        for name in ACCESS:
+        for name in COMPARED:
             if rows := list(topic.rows(name)):
                 self.compare_as(testbed, name, topic, [*rows, boss("list")])
-            if rows and name in ("admin", "observer", "prefix"):
+            if rows and name in COMPARED_IN_CPP:
                 self.compare_cpp(testbed, name, topic, [*rows, boss("list")])
 
     def compare_cpp(self, testbed, name, topic, rows):

@@ -15,6 +15,7 @@
 
 #include "base/prng.h"
 #include "resolver/apply.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -224,7 +225,7 @@ std::vector<std::string> some_elements(Prng& prng) {
 
 BOOST_AUTO_TEST_CASE(random_schedules_agree_with_the_definition_of_the_set) {
   int conflicts = 0;
-  for (std::uint64_t seed = 0; seed < 3000; ++seed) {
+  for (std::uint64_t seed = 0; seed < tier::pick(500, 3000); ++seed) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       Prng prng(seed);
       World world(2 + prng.below(2));
@@ -254,7 +255,7 @@ BOOST_AUTO_TEST_CASE(random_schedules_agree_with_the_definition_of_the_set) {
 }
 
 BOOST_AUTO_TEST_CASE(two_offline_agents_get_the_same_set_in_every_order_of_arrival) {
-  for (std::uint64_t seed = 0; seed < 100; ++seed) {
+  for (std::uint64_t seed = 0; seed < tier::pick(20, 100); ++seed) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       std::optional<std::set<std::string>> expected;
       // Each bit says whose write arrives next: all interleavings of 4 and 4.

@@ -15,8 +15,8 @@ add_executable(waggle_sim main.cc)
 target_link_libraries(waggle_sim PRIVATE waggle_sim_world)
 
 # A longer run: ./dev sim --seeds 100000
-waggle_add_test(sim_seeds LABEL sim COMMAND waggle_sim --seeds 200 --from 1 --jobs 1)
-waggle_add_test(sim_seeds_long LABEL long COMMAND waggle_sim --seeds 200 --from 201 --jobs 1)
+waggle_add_test(sim_seeds LABEL sim COMMAND waggle_sim --seeds 60 --from 1 --jobs 1)
+waggle_add_test(sim_seeds_long LABEL long COMMAND waggle_sim --seeds 340 --from 61 --jobs 1)
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} LIBS waggle_sim_world LABEL sim)

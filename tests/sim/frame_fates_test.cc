@@ -47,7 +47,7 @@ std::uint64_t holds(std::uint64_t seed, std::vector<FatedFrame> fated) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(no_two_frames_lost_doubled_or_late_break_anything) {
-  const std::uint64_t stride = tier::pick(23, 1);
+  const std::uint64_t stride = tier::pick(47, 1);
   std::uint64_t histories = 0;
   std::uint64_t pairs = 0;
   for (const std::uint64_t seed : {1u, 2u}) {

@@ -9,13 +9,14 @@
 #include <fmt/format.h>
 
 #include "tests/sim/round_script.h"
+#include "tests/tier.h"
 
 namespace waggle::sim::incremental_rounds {
 
 using round_script::Script;
 
 BOOST_AUTO_TEST_CASE(incremental_answers_give_the_results_of_full_ones) {
-  const std::uint64_t seeds = round_script::seeds_or(60);
+  const std::uint64_t seeds = round_script::seeds_or(tier::pick(15, 60));
   std::size_t incremental_entries = 0;
   std::size_t full_entries = 0;
   std::uint64_t skipping_scripts = 0;

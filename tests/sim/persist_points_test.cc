@@ -35,7 +35,7 @@ std::uint64_t batches_of(const Plan& plan) {
 void die_at_each_batch(std::uint64_t seed, bool agent) {
   const std::uint64_t batches = batches_of(busy_plan(seed, agent));
   BOOST_TEST_REQUIRE(batches > 20u);
-  const std::uint64_t stride = tier::pick(8, 1);
+  const std::uint64_t stride = tier::pick(17, 1);
   for (std::uint64_t at = 1 + seed * 3 % stride; at <= batches; at += stride)
     for (const bool stays : {false, true}) {
       Plan plan = busy_plan(seed, agent);

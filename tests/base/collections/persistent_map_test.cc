@@ -235,7 +235,7 @@ BOOST_AUTO_TEST_CASE(random_versions_are_as_plain_maps_and_never_change) {
 }
 
 BOOST_AUTO_TEST_CASE(bulk_load_of_any_size_is_a_whole_tree) {
-  for (std::size_t count = 0; count <= 2000; ++count) {
+  for (std::size_t count = 0; count <= tier::pick(600, 2000); ++count) {
     BOOST_TEST_CONTEXT("count " << count) {
       const auto entries = entries_of(count);
       const Tree tree = Tree::from_sorted(entries);

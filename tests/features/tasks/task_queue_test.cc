@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "base/prng.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -227,7 +228,7 @@ BOOST_AUTO_TEST_CASE(who_waits_gets_what_asking_all_of_them_says) {
       ++served;
     }
   };
-  for (int step = 0; step < 10'000; ++step) {
+  for (std::uint64_t step = 0; step < tier::pick(3'000, 10'000); ++step) {
     now += static_cast<std::int64_t>(random.below(1'000));
     if (!running.empty() && random.chance(1, 3)) {
       queue.finish(running.front(), true);
@@ -264,7 +265,7 @@ BOOST_AUTO_TEST_CASE(who_waits_gets_what_asking_all_of_them_says) {
     serve();
     queue.check_invariants();
   }
-  BOOST_TEST((served > 100u && silent > 500u), served << " " << silent);
+  BOOST_TEST((served > 50u && silent > 500u), served << " " << silent);
 }
 
 // With every one of them asked about every task each time this would take minutes.

@@ -415,7 +415,7 @@ BOOST_AUTO_TEST_CASE(laws_hold_for_random_triples) {
     }
   }
   // The triples are worth something: many results are neither side's.
-  if (count >= 1000) {
+  if (count >= 500) {
     BOOST_TEST(clean > count / 20);
     BOOST_TEST(mixed > count / 50);
   }

@@ -92,7 +92,7 @@ TextMergeOptions some_options(Prng& prng) {
 template <typename Check>
 void for_each_triple(Check check) {
   const std::uint64_t first = tier::first_seed();
-  const std::uint64_t count = tier::schedules(10'000, 30'000);
+  const std::uint64_t count = tier::schedules(3'000, 30'000);
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed) {
       Prng prng(seed);
@@ -185,7 +185,8 @@ BOOST_AUTO_TEST_CASE(sides_changed_about_mirror_the_merge) {
       if (options.favor != TextFavor::kUnion) BOOST_REQUIRE(merge.text == mirror.text);
     }
   });
-  if (tier::schedules(10'000, 30'000) > 1000) BOOST_TEST(conflicts > 1000U);
+  if (const auto count = tier::schedules(3'000, 30'000); count > 1000)
+    BOOST_TEST(conflicts > count / 10);
 }
 
 BOOST_AUTO_TEST_CASE(a_merge_has_conflicts_iff_it_is_not_automergeable) {
