@@ -49,6 +49,6 @@ export type { RefusedWrite } from "./refused_writes.js";
 export type { SharedText, SharedTextOptions } from "./shared_text.js";
 export type { SpawnOptions } from "./task_calls.js";
 export type { ByteSource } from "./uploads.js";
-export { type Duration, type Input, type Value, valueOf } from "./values.js";
+export { type Duration, type Input, millis, type Value, valueOf } from "./values.js";
 export type { Ballot, ProposalHandler } from "./voter.js";
 export { HeldBack, type Outcomes } from "./worker_pool.js";

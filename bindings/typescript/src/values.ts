@@ -15,6 +15,7 @@ export type Input = null | boolean | number | bigint | string | object;
 
 const UNIT_MILLIS = { ms: 1, s: 1e3, m: 60e3, h: 3600e3, d: 86400e3 };
 
+/** Converts a duration to whole milliseconds. */
 export function millis(duration: Duration): number {
   const [, amount, unit] = /^([\d.]+)(ms|s|m|h|d)$/.exec(String(duration)) ?? [];
   const result =

@@ -285,8 +285,7 @@ class Thread:
                      "stale_token": "this run no longer holds it"}.get(error.reason or "")
             if cause is None:
                 raise
-            raise Denied(f"cannot write thread '{self.name}': {cause} ({error})",
-                         error.reply) from None
+            raise Denied(f"cannot write thread '{self.name}': {cause}", error.reply) from None
 
 
 def _has_saved_input(run: Run) -> bool:

@@ -9,9 +9,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { type Client, type ClientOptions, Conflict, Denied, type Duration } from "waggle-swarm";
-import { type GrantReply, NotFound, Overloaded, Rejected, Timeout } from "waggle-swarm";
+import { type GrantReply, millis, NotFound, Overloaded, Timeout } from "waggle-swarm";
 
-import { millis } from "../values.js";
 import { RepeatingClient } from "./connection.js";
 import { Journal } from "./journal.js";
 
@@ -134,14 +133,6 @@ function watchRun(config: RunnableConfig): () => "in a step" | "between steps" |
     // If this config is a copy, the steps listen to the given signal too.
     return listeners.length > 1 ? "in a step" : "between steps";
   };
-}
-
-function waitMillis(wait: Duration): number {
-  try {
-    return millis(wait);
-  } catch (error) {
-    throw new Rejected((error as Error).message); // millis() has another copy of the class
-  }
 }
 
 /** What the writes of one run of a graph, or of one update, share. Any other call is a run of its own. */
@@ -332,7 +323,7 @@ export class Holds {
 
   /** The turn lasts until the claim is decided, so that no run starts in between. */
   private async claimInTurn(key: string, options: ThreadHoldOptions): Promise<Block> {
-    const wait = waitMillis(options.wait ?? 0);
+    const wait = millis(options.wait ?? 0);
     const deadline = performance.now() + wait;
     // A held thread has no other run.
     const turnWait = this.runOf(key).block ? wait : Math.max(wait, TURN_WAIT);

@@ -334,8 +334,7 @@ export class Thread {
         stale_token: "this run no longer holds it",
       }[error.reason ?? ""];
       if (!cause) throw error;
-      const problem = `cannot write thread '${this.name}'`;
-      throw new Denied(`${problem}: ${cause} (${error.message})`, error.reply);
+      throw new Denied(`cannot write thread '${this.name}': ${cause}`, error.reply);
     }
   }
 }
