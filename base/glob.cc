@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -91,26 +92,39 @@ bool alike(std::string_view a, std::string_view b) {
   return differ == 0;
 }
 
+std::string with_star(std::string_view folder) {
+  return std::string(folder) + '*';
+}
+
 }  // namespace
 
 bool glob_match(std::string_view pattern, std::string_view text) {
+  if (pattern.ends_with('/')) return glob_match(with_star(pattern), text);
   return match(pattern, text, [](char one, char byte) { return one == '?' || one == byte; });
 }
 
 // The inner pattern as a text in which a `*` is a byte that only a `*` stands for.
 bool glob_covers(std::string_view outer, std::string_view inner) {
+  if (outer.ends_with('/')) return glob_covers(with_star(outer), inner);
+  if (inner.ends_with('/')) return glob_covers(outer, with_star(inner));
   return match(outer, inner,
                [](char one, char byte) { return byte != '*' && (one == '?' || one == byte); });
 }
 
+bool has_wildcard(std::string_view text) {
+  return text.find_first_of("*?") != std::string_view::npos;
+}
+
 bool is_plain_key(std::string_view pattern) {
-  return pattern.find_first_of("*?") == std::string_view::npos;
+  return !has_wildcard(pattern) && !pattern.ends_with('/');
 }
 
 // Two that have a `*` each share a text if what stands before the first ones, and behind the last
 // ones, can be the same: one `*` takes all that is between in the other. Where only one has it, the
 // other is a text with gaps, in which each piece between two stars takes its first place.
 bool globs_overlap(std::string_view a, std::string_view b) {
+  if (a.ends_with('/')) return globs_overlap(with_star(a), b);
+  if (b.ends_with('/')) return globs_overlap(a, with_star(b));
   if (a.find('*') == std::string_view::npos) std::swap(a, b);
   const std::size_t star = a.find('*');
   if (star == std::string_view::npos) return a.size() == b.size() && alike(a, b);

@@ -32,7 +32,7 @@ std::vector<FeedItem> feed_order(std::vector<Change> changes, const Cursor& from
 }
 
 void warn_of_pattern(const std::string& prefix) {
-  if (is_plain_key(prefix)) return;
+  if (!has_wildcard(prefix)) return;
   const std::string_view meant = glob_prefix(prefix);
   say(fmt::format("--prefix '{}' is matched literally, not as a glob; did you mean --prefix '{}'?",
                   printable(prefix, 128), printable(meant, 128)));

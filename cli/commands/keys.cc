@@ -11,7 +11,6 @@
 #include <fmt/format.h>
 
 #include "cli/commands/commands.h"
-#include "cli/config/pattern_hints.h"
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
 #include "ops/input/durations.h"
@@ -199,7 +198,6 @@ int keys_new(const CommandLine& line, const Config& /*config*/) {
 
 int keys_group(const CommandLine& line, const Config& /*config*/) {
   const std::string path = expand_home(line.keys.key);
-  for (const std::string& pattern : line.keys.patterns) warn_if_prefix("--for", pattern);
   const Result<GroupKeyPtr> key = new_group_key_file(path, line.keys.patterns);
   if (!key) return fail(key.error(), line.json);
   const std::string fingerprint = to_hex((*key)->sealing.fingerprint());

@@ -10,7 +10,6 @@
 #include "base/limits.h"
 #include "cli/config/config.h"
 #include "cli/config/config_digest.h"
-#include "cli/config/pattern_hints.h"
 #include "ops/config/config_value.h"
 #include "ops/input/nearest.h"
 #include "runtime/io/keys/key_file.h"
@@ -106,8 +105,6 @@ Result<AccessRulesPtr> read_access_file(const std::string& path, const Policies&
     for (const ConfigItem& item : section.items)
       if (const Status set = set_item(item, policies, rule); !set)
         return wrong(item.line, fmt::format("rule.{}: {}", item.name, set.error().text));
-    for (const std::string& glob : rule.keys)
-      warn_if_prefix(fmt::format("{}:{}: rule.keys", path, section.line), glob);
     if (const Status added = rules->add(std::move(rule)); !added)
       return wrong(section.line, added.error().text);
     sum += digest_of(section);

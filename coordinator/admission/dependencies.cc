@@ -22,7 +22,7 @@ std::optional<Outcome> check_dependency_key(const StepContext& step, const Ledge
   const Key& key = dependency.key;
   const std::string& name = key.value();
   // A pattern would be taken for an absent key, and guard nothing.
-  if (!dependency.version && name.contains('*'))
+  if (!dependency.version && (name.contains('*') || name.ends_with('/')))
     return ledger.refusal(
         key, Code::kRejected, Reason::kInvalid,
         fmt::format("a write cannot depend on the pattern '{}'; name each key", name));

@@ -27,7 +27,7 @@ std::string_view wanted_ids(const WaitingClaim& waiting) {
 // The lengths of the text before the first wildcard and after the last.
 EndLengths literal_ends(std::string_view glob) {
   return {glob_prefix(glob).size(),
-          is_plain_key(glob) ? 0 : glob.size() - 1 - glob.find_last_of("*?")};
+          has_wildcard(glob) ? glob.size() - 1 - glob.find_last_of("*?") : 0};
 }
 
 std::string ends_of(std::string_view text, EndLengths lengths) {

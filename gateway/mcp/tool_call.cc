@@ -138,8 +138,6 @@ Json relative_paths(const Json& given, const PathResolver& resolve) {
 }
 
 void normalize_names(Arguments& arguments, const PathResolver& resolve) {
-  if (const std::string glob = arguments.text("glob"); glob.ends_with('/'))
-    arguments.set("glob", glob + '*');
   for (const char* name : {"path", "paths"})
     if (const Json* given = arguments.find(name))
       arguments.set(name, relative_paths(*given, resolve));

@@ -26,9 +26,8 @@ std::string key_claim_warning(const ToolCall& call, const Json& file_claims) {
                            claim.text(claim.has("label") ? "label" : "holder"), kAdvice);
     }
   }
-  if (pattern.ends_with('/'))
-    return fmt::format("this claims one key; '{}*' covers those below it. {}", pattern, kAdvice);
-  if (call.pattern_in_worktree || pattern.contains("**")) return std::string(kAdvice);
+  if (call.pattern_in_worktree || pattern.ends_with('/') || pattern.contains("**"))
+    return std::string(kAdvice);
   const std::size_t last = pattern.find_last_of("./");
   const bool has_extension = last != std::string::npos && pattern[last] == '.';
   return has_extension || pattern.starts_with('/') ? std::string(kAdvice) : std::string();

@@ -144,7 +144,7 @@ void observe_changes(Observed& observed, const RequestClient::Delta& delta,
                      const std::string& prefix) {
   for (const Change& change : delta.changes) observed.add_read(change, delta.to);
   // The whole state also shows which keys are absent.
-  if ((delta.snapshot || !delta.from.revision) && is_plain_key(prefix))
+  if ((delta.snapshot || !delta.from.revision) && !has_wildcard(prefix))
     observed.listing = {{prefix + '*'}, {}, delta.to};
 }
 

@@ -65,7 +65,8 @@ Status check_tree_claim(std::string_view pattern) {
   const std::size_t slash = rest.find('/');
   const bool named = slash != std::string_view::npos && is_plain_key(rest.substr(0, slash));
   const std::string_view inside = named ? rest.substr(slash + 1) : rest;
-  if (inside == "*" || (named && (inside.starts_with("*/") || tree::parse_key(Key(pattern)))))
+  if (inside == "*" || inside.empty() ||
+      (named && (inside.starts_with("*/") || tree::parse_key(Key(pattern)))))
     return {};
   return failed(Code::kRejected,
                 fmt::format("claim: '{}' names no tree or node; use '~tree/TREE/*' for a tree, or "

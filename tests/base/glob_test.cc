@@ -50,6 +50,14 @@ std::string random_text(Prng& prng, std::string_view letters) {
   return text;
 }
 
+BOOST_AUTO_TEST_CASE(a_final_slash_covers_the_keys_below_it) {
+  BOOST_TEST((glob_match("plan/", "plan/a/b") && glob_match("*/", "a/b")));
+  BOOST_TEST((glob_match("plan/", "plan/") && !glob_match("plan/", "plans/a")));
+  BOOST_TEST((globs_overlap("plan/", "*/goal") && globs_overlap("plan/goal", "plan/")));
+  BOOST_TEST((glob_covers("plan/", "plan/*") && glob_covers("plan/*", "plan/")));
+  BOOST_TEST((!glob_covers("plan?", "plan/") && !is_plain_key("plan/")));
+}
+
 // Of all patterns and texts up to a length: what is told to be covered is.
 BOOST_AUTO_TEST_CASE(a_pattern_that_is_covered_matches_nothing_else) {
   const std::vector<std::string> patterns = [] {

@@ -245,7 +245,7 @@ class NativeAgent : public ProcessBound {
   // The application is being given all keys with this prefix, so the others are absent.
   void listed(const std::string& prefix, std::uint64_t revision) {
     const CallGate::Pass pass(gate_);
-    if (!is_open() || !is_plain_key(prefix)) return;
+    if (!is_open() || has_wildcard(prefix)) return;
     report_received();
     const Listed range{{prefix + '*'}, {}, {{}, Revision(revision)}};
     calls_->note_received({{item_of_note(range)}});

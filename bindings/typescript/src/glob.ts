@@ -1,4 +1,4 @@
-// Key patterns: * matches any text, and ? matches one byte.
+// Key patterns: * matches any text, and ? matches one byte. A final / stands for /*.
 
 const [STAR, QUESTION_MARK] = [0x2a, 0x3f];
 const encoder = new TextEncoder();
@@ -9,11 +9,12 @@ export function prefixOf(pattern: string): string {
 }
 
 export function isPlainKey(pattern: string): boolean {
-  return prefixOf(pattern) === pattern;
+  return prefixOf(pattern) === pattern && !pattern.endsWith("/");
 }
 
 /** A leading wildcard does not match the ~ keys of claims, tasks and proposals. */
 export function matchesKey(pattern: string, key: string): boolean {
+  if (pattern.endsWith("/")) return matchesKey(`${pattern}*`, key);
   if (key.startsWith("~") && !pattern.startsWith("~")) return false;
   if (!key.startsWith(prefixOf(pattern))) return false;
   const [wanted, bytes] = [encoder.encode(pattern), encoder.encode(key)];

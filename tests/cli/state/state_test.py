@@ -134,8 +134,8 @@ class State(program.Case):
 
     def test_a_list_of_nothing_says_how_patterns_are_written(self):
         self.out("state", "put", "plan/a", "v")
-        done = self.expect(0, "state", "ls", "plan/")
-        self.assertIn("'plan/*'", done.stderr)
+        done = self.expect(0, "state", "ls", "plan")
+        self.assertIn("'plan*'", done.stderr)
         self.assertEqual(done.stdout, "")
 
     def test_numbers_out_of_range_are_refused_at_once(self):
