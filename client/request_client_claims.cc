@@ -38,6 +38,9 @@ std::int64_t quiet_millis(const Welcome& welcome, const ClaimRequest& request) {
 Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t timeout_millis,
                                          const std::function<void(const ClaimResult&)>& waits) {
   Parts& p = *parts_;
+  if (Status allowed = p.sealing.check_claim(request.verb, request.pattern, request.checkpoint);
+      !allowed)
+    return std::unexpected(std::move(allowed.error()));
   if (!request.request) request.request = p.random.id<RequestId>();
   const bool taking = request.verb == ClaimVerb::kTake;
   const std::int64_t wait = taking ? std::min(request.wait_millis, limits::kClaimMillisMax) : 0;

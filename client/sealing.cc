@@ -1,5 +1,6 @@
 #include "client/sealing.h"
 
+#include <algorithm>
 #include <string>
 #include <variant>
 
@@ -8,7 +9,11 @@
 #include "base/json/json_document.h"
 #include "base/overload.h"
 #include "protocol/all_calls.h"
+#include "protocol/keys/decision_keys.h"
 #include "protocol/keys/keyspace.h"
+#include "protocol/keys/mail_keys.h"
+#include "protocol/keys/tree_keys.h"
+#include "protocol/keys/work_keys.h"
 #include "protocol/messages/queries.h"
 #include "protocol/values/detached.h"
 
@@ -36,6 +41,37 @@ std::optional<std::string> sealed_write(const GroupKeys& keys, const Json& value
     }
   }
   return std::nullopt;
+}
+
+Error cannot_be_sealed(std::string_view contents) {
+  return {Code::kRejected,
+          fmt::format("the group key for '*' covers {0}, which cannot be sealed; to store {0} as "
+                      "plain text, change the `for` line of the key's file to a prefix",
+                      contents)};
+}
+
+// False for a report that only steers a task, such as a cancellation or a new priority.
+bool has_task_content(const Op& op) {
+  const auto* put = std::get_if<PutOp>(&op);
+  const Json report = put != nullptr ? parse_json_document(put->bytes).value_or(Json()) : Json();
+  if (report.find("state") == nullptr || report.find("result") != nullptr) return true;
+  return std::ranges::any_of(*report.object(), [](const auto& member) {
+    const auto& [name, value] = member;
+    return name != "state" && !value.is_number() && value.boolean() == nullptr;
+  });
+}
+
+// The coordinator reads the values under these prefixes, so they can only be refused.
+Status check_reserved(const GroupKeys& keys, const Entry& entry) {
+  const std::string& name = entry.key.value();
+  if (!name.starts_with('~') || !grows(entry.op) || !keys.covers_everything()) return {};
+  if (name.starts_with(kVoteKeys) && entry.metadata.contains("reason"))
+    return std::unexpected(cannot_be_sealed("the reasons of votes"));
+  const bool has_content = name.starts_with(tree::kKeyPrefix) || name.starts_with(kMailKeys) ||
+                           name.starts_with(kProposalKeys) ||
+                           (name.starts_with(kTaskKeys) && has_task_content(entry.op));
+  if (has_content) return std::unexpected(cannot_be_sealed(keyspace_of(name)->contents));
+  return {};
 }
 
 Status check_document(const GroupKeys& keys, const Key& key, const Op& op) {
@@ -106,13 +142,23 @@ Result<Op> Sealing::seal(const Key& key, Op op) const {
 Result<std::vector<Entry>> Sealing::seal(std::vector<Entry> entries) const {
   if (keys_ == nullptr) return entries;
   for (Entry& entry : entries) {
-    if (Status fine = check_document(*keys_, entry.key, entry.op); !fine)
-      return std::unexpected(std::move(fine.error()));
+    Status fine = check_reserved(*keys_, entry);
+    if (fine) fine = check_document(*keys_, entry.key, entry.op);
+    if (!fine) return std::unexpected(std::move(fine.error()));
     Result<Op> op = seal(entry.key, std::move(entry.op));
     if (!op) return std::unexpected(std::move(op.error()));
     entry.op = *std::move(op);
   }
   return entries;
+}
+
+Status Sealing::check_claim(ClaimVerb verb, std::string_view pattern,
+                            const std::optional<Register>& checkpoint) const {
+  if (keys_ == nullptr || !keys_->covers_everything()) return {};
+  if (checkpoint) return std::unexpected(cannot_be_sealed("checkpoints"));
+  if (verb == ClaimVerb::kTake && is_task_key(pattern))
+    return std::unexpected(cannot_be_sealed("tasks"));
+  return {};
 }
 
 Command Sealing::seal(Command command) const {
@@ -133,6 +179,12 @@ Command Sealing::seal(Command command) const {
       if (!made) return made;
       return sealing.seal(*std::move(made));
     };
+  } else if (const auto* call = get_if<TreeCommand>(&command)) {
+    if (call->is_edit && keys_->covers_everything())
+      return refused_command(call->request, Key("*"), cannot_be_sealed("trees"));
+  } else if (const auto* claim = get_if<ClaimCommand>(&command)) {
+    if (Status allowed = check_claim(claim->verb, claim->pattern, claim->checkpoint); !allowed)
+      return refused_command(claim->request, Key("*"), std::move(allowed.error()));
   } else if (auto* ephemeral = get_if<EphemeralCommand>(&command)) {
     Result<std::optional<Register>> sealed = seal(ephemeral->key, std::move(ephemeral->value));
     if (!sealed)

@@ -23,6 +23,7 @@
 
 namespace waggle {
 
+enum class ClaimVerb : std::uint8_t;
 struct QueryResult;
 
 // A command that the agent answers with the error, in its turn.
@@ -38,6 +39,9 @@ class Sealing {
   [[nodiscard]] Result<std::vector<Entry>> seal(std::vector<Entry> entries) const;
   [[nodiscard]] Result<std::optional<Register>> seal(const Key& key,
                                                      std::optional<Register> value) const;
+  // With a key for "*", refuses a checkpoint, and a task whose result could not be stored.
+  [[nodiscard]] Status check_claim(ClaimVerb verb, std::string_view pattern,
+                                   const std::optional<Register>& checkpoint) const;
   // One that can't be sealed comes back as a command that the agent answers with the error.
   [[nodiscard]] Command seal(Command command) const;
 

@@ -145,6 +145,12 @@ const GroupKey* GroupKeys::sealing(std::string_view key) const {
   return nullptr;
 }
 
+bool GroupKeys::covers_everything() const {
+  const auto is_all = [](const std::string& pattern) { return glob_covers(pattern, "*"); };
+  return std::ranges::any_of(
+      keys_, [&](const GroupKeyPtr& one) { return std::ranges::any_of(one->patterns, is_all); });
+}
+
 Result<Register> GroupKeys::seal(const SwarmId& swarm, const Key& key,
                                  const Register& value) const {
   const GroupKey* with = sealing(key.value());

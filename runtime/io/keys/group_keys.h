@@ -47,6 +47,8 @@ class GroupKeys {
 
   // Null: values of that key are not sealed.
   [[nodiscard]] const GroupKey* sealing(std::string_view key) const;
+  // True if a key is for "*", so that its holder expects nothing to be stored as plain text.
+  [[nodiscard]] bool covers_everything() const;
   // As it is where the key's values are not sealed. Errors: of SealingKey::seal().
   [[nodiscard]] Result<Register> seal(const SwarmId& swarm, const Key& key,
                                       const Register& value) const;
