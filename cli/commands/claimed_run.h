@@ -16,9 +16,9 @@
 
 #include "base/status.h"
 #include "cli/config/config.h"
-#include "cli/process/child.h"
 #include "cli/process/signals.h"
 #include "client/request_client.h"
+#include "ops/child.h"
 #include "protocol/calls/claim_end.h"
 #include "protocol/messages/claims.h"
 

@@ -13,13 +13,13 @@
 
 #include "base/text.h"
 #include "cli/commands/commands.h"
-#include "cli/process/child.h"
 #include "cli/process/output.h"
 #include "cli/process/output_capture.h"
 #include "client/inherited_attempt.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/builders.h"
+#include "ops/child.h"
 #include "ops/queries/records.h"
 #include "runtime/io/random.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/process/git.h"
+#include "ops/worktree/git.h"
 
 namespace waggle::cli::guard {
 

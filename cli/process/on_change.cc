@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/process/child.h"
+#include "ops/child.h"
 
 namespace waggle::cli {
 

@@ -24,7 +24,7 @@
 #include <sys/types.h>
 
 #include "base/json/json_document.h"
-#include "cli/process/child.h"
+#include "ops/child.h"
 #include "protocol/calls/reads.h"
 #include "runtime/agent/handler_pool.h"
 

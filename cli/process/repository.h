@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cli/process/child.h"
-#include "cli/process/git.h"
+#include "ops/child.h"
+#include "ops/worktree/git.h"
 
 namespace waggle::cli {
 

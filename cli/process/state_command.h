@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/ids.h"
-#include "cli/process/child.h"
+#include "ops/child.h"
 #include "runtime/agent/state_responder.h"
 
 namespace waggle::cli {

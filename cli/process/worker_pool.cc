@@ -13,9 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/process/child.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "ops/child.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "cli/process/git.h"
+#include "ops/worktree/git.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/process/child.h"
+#include "ops/child.h"
 
 namespace waggle::cli {
 namespace {
@@ -220,6 +220,12 @@ Result<std::string> run_git(const fs::path& directory, const std::vector<std::st
   if (result.status == 0) return std::move(result.output);
   return failed(Code::kRejected,
                 "git failed: " + result.errors.substr(0, result.errors.find('\n')));
+}
+
+Result<std::string> git_config(const Worktree& worktree, std::vector<std::string> arguments) {
+  arguments.insert(arguments.begin(),
+                   {"--git-dir=" + worktree.git_directory.string(), "config", "--local"});
+  return run_git(worktree.root, arguments);
 }
 
 std::vector<std::string> output_fields(const std::string& output, char terminator) {

@@ -1,4 +1,4 @@
-#include "cli/process/child.h"
+#include "ops/child.h"
 
 #include <algorithm>
 #include <cerrno>

@@ -50,6 +50,9 @@ struct ProgramOutput {
 // uses the caller's repository and index.
 [[nodiscard]] Result<std::string> run_git(const std::filesystem::path& directory,
                                           const std::vector<std::string>& arguments);
+// Runs `git config --local` with these arguments.
+[[nodiscard]] Result<std::string> git_config(const Worktree& worktree,
+                                             std::vector<std::string> arguments);
 [[nodiscard]] std::vector<std::string> output_fields(const std::string& output, char terminator);
 
 [[nodiscard]] std::filesystem::path without_links(const std::filesystem::path& path);
