@@ -4,7 +4,7 @@ cmake_minimum_required(VERSION 4.4)
 project(waggle VERSION 0.7.0 LANGUAGES C CXX
         DESCRIPTION "Coordinator daemon and library for swarms of agents")
 # The library is libwaggle.so.<this>: the last release that changed its binary interface.
-set(WAGGLE_SOVERSION 0.6)
+set(WAGGLE_SOVERSION 0.7)
 
 option(WAGGLE_WERROR "Treat warnings as errors" OFF)
 option(WAGGLE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})

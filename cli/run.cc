@@ -61,6 +61,24 @@ int config_default(const CommandLine& /*line*/, const Config& /*config*/) {
   return print(default_config_text()) ? kExitDone : kExitFailure;
 }
 
+namespace {
+
+// The settings of a section, with the guards that its policy inherits.
+Json effective_settings(Json settings, const Policy& policy) {
+  if (policy.sealed) settings.set("sealed", true);
+  if (policy.signed_writes) settings.set("signed", true);
+  if (policy.schema && settings.find("schema") == nullptr)
+    settings.set("schema", policy.schema->text());
+  if (policy.vote_permille > 0 && settings.find("vote") == nullptr)
+    settings.set("vote", policy.vote_permille / 1000.0);
+  Json voters;
+  for (const AgentId& voter : policy.voters) voters.push(voter.value());
+  if (!voters.is_null()) settings.set("voters", std::move(voters));
+  return settings;
+}
+
+}  // namespace
+
 int config_check(const CommandLine& line, const Config& /*config*/) {
   std::optional<std::string> path = line.config;
   if (line.arguments.has("file")) path = line.arguments.text("file");
@@ -68,13 +86,21 @@ int config_check(const CommandLine& line, const Config& /*config*/) {
   const Result<Config> config = load_config(path, &used);
   if (!config) return fail_usage(config.error().text, line.json);
   if (const int exit = check_serve_settings(line, *config); exit != kExitDone) return exit;
-  const std::uint64_t count = config->policy_count;
-  const Json out = Json::object(
-      {{"ok", true}, {"file", used.empty() ? Json() : Json(used)}, {"policies", count}});
-  const std::string text =
+  const std::uint64_t count = config->policy_sections.size();
+  std::string text =
       used.empty()
           ? fmt::format("no configuration file at {}; using the defaults\n", default_config_path())
           : fmt::format("{}: valid, {} {}\n", used, count, count == 1 ? "policy" : "policies");
+  Json effective = Json::Array();
+  for (const auto& [prefix, section] : config->policy_sections) {
+    Json settings = effective_settings(section, config->policies.of(prefix));
+    text += fmt::format("  {}\n", settings.dump());
+    effective.push(std::move(settings));
+  }
+  const Json out = Json::object({{"ok", true},
+                                 {"file", used.empty() ? Json() : Json(used)},
+                                 {"policies", count},
+                                 {"effective", std::move(effective)}});
   return print_report(Report{out, text}, line.json);
 }
 
@@ -127,7 +153,12 @@ NamedSettings repository_settings(const CommandLine& line) {
   if (line.run == serve || (line.run == install_guard && line.arguments.flag("remove"))) return {};
   const bool for_guard = line.run == install_guard || runs_guard(line);
   const WorktreePtr worktree = acting_worktree();
-  return worktree ? guard::read_settings(*worktree, for_guard) : NamedSettings();
+  if (!worktree) return {};
+  if (worktree->hooks.empty() &&
+      is_present(worktree->common_directory / guard::kTransactionScriptName))
+    say(fmt::format("ignoring the guard's settings, because git is missing or cannot read '{}'",
+                    worktree->root.string()));
+  return guard::read_settings(*worktree, for_guard);
 }
 
 Status enter_claimed_worktree(const CommandLine& line) {
@@ -156,13 +187,8 @@ Result<Config> load_command_config(const CommandLine& line, const NamedSettings&
 Result<Config> command_config(const CommandLine& line) {
   NamedSettings repository = repository_settings(line);
   Result<Config> config = load_command_config(line, repository);
-  const auto installed = repository.find("client.coordinator");
-  if (!config || runs_guard(line) || installed == repository.end() ||
-      installed->second == config->coordinator || !repository.contains("client.key"))
+  if (!config || runs_guard(line) || !drop_foreign_keys(repository, config->coordinator))
     return config;
-  // Another coordinator would not accept the worktree's keys.
-  repository.erase("client.key");
-  repository.erase("client.coordinator_key");
   return load_command_config(line, repository);
 }
 

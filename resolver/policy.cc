@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/limits.h"
 #include "protocol/keys/presence_keys.h"
@@ -41,6 +42,7 @@ bool only_of_an_ephemeral(const Policy& policy) {
   plain.sealed = policy.sealed;
   plain.schema = policy.schema;
   plain.validator = policy.validator;
+  plain.waived = policy.waived;
   return policy == plain;
 }
 
@@ -120,47 +122,8 @@ Status check_tree_policy(const Policy& policy) {
                "for deleted nodes, or on '~tree/TREE/vector/' for embeddings");
 }
 
-}  // namespace
-
-std::string_view to_text(Strategy strategy) {
-  for (const Named& named : kNames)
-    if (named.strategy == strategy) return named.name;
-  return "unrecognised";
-}
-
-Result<Strategy> strategy_of(std::string_view text) {
-  std::string names;
-  for (const Named& named : kNames) {
-    if (named.name == text) return named.strategy;
-    names += fmt::format("{}{}", names.empty() ? "" : ", ", named.name);
-  }
-  return failed(Code::kRejected,
-                fmt::format("unknown strategy '{}': expected one of {}", text, names));
-}
-
-Result<std::string> policy_prefix(std::string_view text) {
-  const std::string_view prefix = text.substr(0, text.find_last_not_of('*') + 1);
-  if (!prefix.contains('*')) return std::string(prefix);
-  return failed(
-      Code::kRejected,
-      fmt::format(R"(expected a key prefix with '*' only at the end, such as "plan/*", got "{}")",
-                  text));
-}
-
-Policies::Policies() {
-  by_prefix_.emplace("", Policy{});
-  by_prefix_.emplace(tree::kKeyPrefix, default_for_trees({}));
-}
-
-Status Policies::add(Policy policy) {
-  if (policy.prefix.size() > limits::kKeyBytes)
-    return failed(Code::kRejected, fmt::format("a policy prefix has {} bytes; the limit is {}",
-                                               policy.prefix.size(), limits::kKeyBytes));
-  const bool named = std::exchange(policy.strategy_named, true);
-  if (policy.prefix.starts_with(tree::kKeyPrefix)) {
-    if (Status valid = check_tree_policy(policy); !valid) return valid;
-    if (!named) use_tree_strategy(policy);
-  }
+// Refuses settings that contradict each other.
+Status check_policy(const Policy& policy) {
   if (policy.merging.unit == TextUnit::kCharacter && !policy.uses(Strategy::kMerge))
     return wrong(policy, "merging by character needs `strategy = \"merge\"`");
   if (policy.validates())
@@ -217,25 +180,124 @@ Status Policies::add(Policy policy) {
     return wrong(policy,
                  "the coordinator cannot merge `sealed` values; remove `vote` and `type`, and use "
                  "lww, fww, keep, manual, quorum or vector");
-  count_votes_ |= policy.uses(Strategy::kQuorum) || policy.vote_permille != 0;
-  detach_any_ = detach_any_ || policy.detach;
-  choose_packing_ = choose_packing_ || policy.packing != Packing::kAuto;
-  Policy& of_trees = by_prefix_.find(tree::kKeyPrefix)->second;
-  if (policy.prefix == tree::kKeyPrefix && of_trees.prefix.empty()) {
-    of_trees = std::move(policy);
-    return {};
+  return {};
+}
+
+Policy inherit_guards(Policy policy, const Policy& shorter) {
+  const WaivedGuards& waived = policy.waived;
+  policy.sealed |= shorter.sealed && !waived.sealed;
+  policy.signed_writes |= shorter.signed_writes && !waived.signed_writes;
+  if (!policy.schema && !waived.validation) policy.schema = shorter.schema;
+  if (!policy.validator && !waived.validation) policy.validator = shorter.validator;
+  if (policy.vote_permille == 0 && !waived.vote) policy.vote_permille = shorter.vote_permille;
+  if (policy.voters.empty() && !waived.voters) policy.voters = shorter.voters;
+  return policy;
+}
+
+// The end of an error message; empty if the policy has inherited nothing.
+std::string inherited_guards_text(const Policy& policy, const Policy& given) {
+  std::vector<std::string_view> waivers;
+  if (policy.sealed != given.sealed) waivers.emplace_back("`sealed = false`");
+  if (policy.signed_writes != given.signed_writes) waivers.emplace_back("`signed = false`");
+  if (policy.validates() != given.validates()) waivers.emplace_back(R"(`schema = "none"`)");
+  if (policy.vote_permille != given.vote_permille) waivers.emplace_back(R"(`vote = "none"`)");
+  if (policy.voters != given.voters) waivers.emplace_back(R"(`voters = "all"`)");
+  if (waivers.empty()) return {};
+  return fmt::format(". It inherits the guards of a shorter prefix, unless you set {}",
+                     fmt::join(waivers, " and "));
+}
+
+}  // namespace
+
+std::string_view to_text(Strategy strategy) {
+  for (const Named& named : kNames)
+    if (named.strategy == strategy) return named.name;
+  return "unrecognised";
+}
+
+Result<Strategy> strategy_of(std::string_view text) {
+  std::string names;
+  for (const Named& named : kNames) {
+    if (named.name == text) return named.strategy;
+    names += fmt::format("{}{}", names.empty() ? "" : ", ", named.name);
   }
-  if (policy.prefix.empty()) {
-    if (std::exchange(default_given_, true))
-      return failed(Code::kRejected, "two policies have the empty prefix; keep one");
-    if (of_trees.prefix.empty()) of_trees = default_for_trees(policy);
-    by_prefix_[""] = std::move(policy);
-    return {};
+  return failed(Code::kRejected,
+                fmt::format("unknown strategy '{}': expected one of {}", text, names));
+}
+
+Result<std::string> policy_prefix(std::string_view text) {
+  const std::string_view prefix = text.substr(0, text.find_last_not_of('*') + 1);
+  if (!prefix.contains('*')) return std::string(prefix);
+  return failed(
+      Code::kRejected,
+      fmt::format(R"(expected a key prefix with '*' only at the end, such as "plan/*", got "{}")",
+                  text));
+}
+
+Policies::Policies() {
+  by_prefix_.emplace("", Policy{});
+  by_prefix_.emplace(tree::kKeyPrefix, default_for_trees({}));
+}
+
+Result<Policy> Policies::effective(const Policy& given) const {
+  const bool of_tree = given.prefix.starts_with(tree::kKeyPrefix);
+  // Policies do not guard Waggle's other keys.
+  const bool inherits = of_tree || !given.prefix.starts_with('~');
+  Policy guards;
+  for (std::size_t length = 0; inherits && length < given.prefix.size(); ++length) {
+    const auto shorter = given_.find(std::string_view(given.prefix).substr(0, length));
+    if (shorter == given_.end()) continue;
+    if (!of_tree || length >= tree::kKeyPrefix.size())
+      guards = inherit_guards(shorter->second, guards);
+    else if (length == 0)
+      guards = default_for_trees(shorter->second);
   }
+  Policy policy = inherit_guards(given, guards);
+  if (policy.vote_permille == 0 && policy.strategy != Strategy::kQuorum)
+    policy.voters = given.voters;
+  const std::string inherited = inherited_guards_text(policy, given);
+  if (!std::exchange(policy.strategy_named, true) && of_tree) use_tree_strategy(policy);
+  Status valid = of_tree ? check_tree_policy(policy) : Status();
+  if (valid) valid = check_policy(policy);
+  if (!valid) return failed(valid.error().code, valid.error().text + inherited);
+  return policy;
+}
+
+Status Policies::add(Policy policy) {
+  if (policy.prefix.size() > limits::kKeyBytes)
+    return failed(Code::kRejected, fmt::format("a policy prefix has {} bytes; the limit is {}",
+                                               policy.prefix.size(), limits::kKeyBytes));
   const std::string prefix = policy.prefix;
-  if (!by_prefix_.emplace(prefix, std::move(policy)).second)
+  const auto [added, is_new] = given_.emplace(prefix, std::move(policy));
+  if (!is_new)
     return failed(Code::kRejected,
-                  fmt::format("two policies have the prefix '{}'; keep one", prefix));
+                  prefix.empty()
+                      ? "two policies have the empty prefix; keep one"
+                      : fmt::format("two policies have the prefix '{}'; keep one", prefix));
+  std::vector<Policy> changed;
+  for (auto one = added; one != given_.end() && one->first.starts_with(prefix); ++one) {
+    Result<Policy> made = effective(one->second);
+    if (!made) {
+      given_.erase(added);
+      return std::unexpected(std::move(made.error()));
+    }
+    changed.push_back(*std::move(made));
+  }
+  for (const Policy& one : changed) {
+    count_votes_ |= one.uses(Strategy::kQuorum) || one.vote_permille != 0;
+    detach_any_ |= one.detach;
+    choose_packing_ |= one.packing != Packing::kAuto;
+    by_prefix_.insert_or_assign(one.prefix, one);
+  }
+  if (prefix.empty() && !given_.contains(tree::kKeyPrefix))
+    by_prefix_.find(tree::kKeyPrefix)->second = default_for_trees(changed.front());
+  return {};
+}
+
+Status Policies::add_all(std::vector<Policy> policies) {
+  std::ranges::stable_sort(policies, {}, &Policy::prefix);
+  for (Policy& policy : policies)
+    if (Status added = add(std::move(policy)); !added) return added;
   return {};
 }
 

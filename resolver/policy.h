@@ -1,7 +1,8 @@
 #pragma once
 
 // Rules for keys that begin with a prefix. The longest prefix that fits a key is its policy; the
-// empty prefix is the default, and exists always.
+// empty prefix is the default, and exists always. A policy inherits the guards of shorter prefixes,
+// and nothing else: an inherited time to live would delete data.
 
 #include <cstdint>
 #include <functional>
@@ -51,6 +52,16 @@ enum class LateWrite : std::uint8_t { kConflict, kApply };
 // An embedder's check of the value that a key would have. An error or exception refuses the write.
 using Validator = std::function<Status(const Key&, const Value&)>;
 
+// The guards that a policy switches off instead of inheriting them.
+struct WaivedGuards {
+  bool sealed = false;
+  bool signed_writes = false;
+  bool validation = false;  // the schema and the validator
+  bool vote = false;
+  bool voters = false;
+  friend bool operator==(const WaivedGuards&, const WaivedGuards&) = default;
+};
+
 struct Policy {
   std::string prefix;
   // Its keys are registers in the coordinator's memory only, each of the session that wrote it
@@ -92,6 +103,7 @@ struct Policy {
   // Every value must pass both: resolver/validation.h.
   std::optional<JsonSchema> schema;
   std::shared_ptr<const Validator> validator;
+  WaivedGuards waived;
 
   friend bool operator==(const Policy&, const Policy&) = default;
 
@@ -134,8 +146,11 @@ class Policies {
   [[nodiscard]] const VotingRole* role(std::string_view name) const;  // null: there is none
   [[nodiscard]] std::string role_names() const;                       // for people
   Policies();
-  // Errors: kRejected for a prefix given twice, or a rule that contradicts itself.
+  // Fails with kRejected for a prefix given twice, or if this policy or a longer one would
+  // contradict itself. Add shorter prefixes first, since one may waive a guard for those below it.
   [[nodiscard]] Status add(Policy policy);
+  // The same for several policies, in any order.
+  [[nodiscard]] Status add_all(std::vector<Policy> policies);
   [[nodiscard]] const Policy& of(std::string_view key) const;
   // For the strategy `custom`: a function that joins two values. Where it fails, or throws, the
   // next strategy of the chain decides. `samples`: values as they will be, for the laws. Errors:
@@ -160,10 +175,13 @@ class Policies {
   [[nodiscard]] std::map<std::string, std::string> tree_merges() const;
 
  private:
+  // The given policy with the guards that it inherits, and the defaults of a tree.
+  [[nodiscard]] Result<Policy> effective(const Policy& given) const;
+
   std::map<std::string, VotingRole, std::less<>> roles_;
-  std::map<std::string, Policy, std::less<>> by_prefix_;
+  std::map<std::string, Policy, std::less<>> given_;
+  std::map<std::string, Policy, std::less<>> by_prefix_;  // the effective policies
   std::map<std::string, Merger> mergers_;
-  bool default_given_ = false;
   bool choose_packing_ = false;
   bool detach_any_ = false;
   bool count_votes_ = false;

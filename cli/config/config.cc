@@ -466,7 +466,14 @@ void warn_of_agent_globs(const std::set<AgentId>& agents) {
   for (const AgentId& agent : agents) warn_if_glob("agent id in a policy or role", agent.value());
 }
 
-Status apply_policy(const ConfigSection& section, const std::string& path, Config& config) {
+struct PolicyAtLine {
+  Policy policy;
+  std::size_t line;
+};
+using PoliciesByPrefix = std::multimap<std::string, PolicyAtLine>;
+
+Status read_policy_section(const ConfigSection& section, const std::string& path, Config& config,
+                           PoliciesByPrefix& policies) {
   ConfigSection inlined = section;
   for (ConfigItem& item : inlined.items)
     if (const Status read = item.name == "schema" ? inline_schema_file(item.value, path) : Status();
@@ -485,10 +492,9 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
   warn_of_agent_globs(policy.voters);
   policy.strategy_named =
       std::ranges::count(section.items, std::string("strategy"), &ConfigItem::name) > 0;
-  if (const Status added = config.policies.add(std::move(policy)); !added)
-    return at(path, section.line, added.error().text);
-  ++config.policy_count;
+  config.policy_sections[policy.prefix] = settings_json(section);
   config.cluster.digests.schemas += schema_digest_of(inlined);
+  policies.emplace(policy.prefix, PolicyAtLine{policy, section.line});
   return {};
 }
 
@@ -505,6 +511,7 @@ Status apply_role(const ConfigSection& section, const std::string& path, Config&
 
 Status apply_document(const ConfigDocument& document, const std::string& path, Config& config) {
   const std::vector<std::string> sections = section_names();
+  PoliciesByPrefix policies;
   for (const ConfigSection& section : document) {
     const bool known = section.name.empty() ||
                        std::find(sections.begin(), sections.end(), section.name) != sections.end();
@@ -512,18 +519,18 @@ Status apply_document(const ConfigDocument& document, const std::string& path, C
       return at(path, section.line,
                 fmt::format("unknown section [{}]{}", section.name,
                             did_you_mean(section.name, sections)));
-    const auto apply_repeated = section.name == "policy"     ? apply_policy
-                                : section.name == "role"     ? apply_role
-                                : section.name == "schedule" ? apply_schedule
-                                                             : nullptr;
-    const bool repeats = apply_repeated != nullptr;
+    const bool repeats =
+        section.name == "policy" || section.name == "role" || section.name == "schedule";
     if (section.repeated != repeats)
       return at(path, section.line,
                 section.repeated
                     ? fmt::format("[{}] cannot be repeated; use single brackets", section.name)
                     : fmt::format("a {0} is written [[{0}]], in double brackets", section.name));
     if (repeats) {
-      const Status applied = apply_repeated(section, path, config);
+      const Status applied = section.name == "policy"
+                                 ? read_policy_section(section, path, config, policies)
+                             : section.name == "role" ? apply_role(section, path, config)
+                                                      : apply_schedule(section, path, config);
       if (!applied) return applied;
       cluster::SettingDigests& digests = config.cluster.digests;
       (section.name == "schedule" ? digests.schedules : digests.policies) += digest_of(section);
@@ -537,6 +544,9 @@ Status apply_document(const ConfigDocument& document, const std::string& path, C
       if (Status set = apply_item(*setting, item, path, config); !set) return set;
     }
   }
+  for (auto& [prefix, one] : policies)
+    if (const Status added = config.policies.add(std::move(one.policy)); !added)
+      return at(path, one.line, added.error().text);
   return {};
 }
 
@@ -574,19 +584,7 @@ Status apply_setting(std::string_view name, const std::string& text, Config& con
 Result<Config> load_config(const std::optional<std::string>& path, std::string* used,
                            const NamedSettings& repository) {
   Config config;
-  const auto apply_repository = [&]() -> Status {
-    const bool was_named = config.coordinator == kDefaultCoordinator;
-    for (const auto& [name, value] : repository)
-      if (const Status set = apply_setting(name, value, config); !set)
-        return failed(Code::kRejected,
-                      "section [waggle] of git's configuration: " + set.error().text);
-    // `guard install` stores the address even if the user gave none.
-    if (!was_named && !repository.contains("client.key") &&
-        config.coordinator == kDefaultCoordinator)
-      config.coordinator.clear();
-    return {};
-  };
-  if (const Status applied = path ? apply_repository() : Status(); !applied)
+  if (const Status applied = path ? apply_repository(repository, config) : Status(); !applied)
     return std::unexpected(applied.error());
   const std::string file = path ? *path : user_config_path();
   if (!file.empty()) {
@@ -595,7 +593,7 @@ Result<Config> load_config(const std::optional<std::string>& path, std::string* 
     if (const Status applied = apply_document(*document, file, config); !applied)
       return std::unexpected(applied.error());
   }
-  if (const Status applied = path ? Status() : apply_repository(); !applied)
+  if (const Status applied = path ? Status() : apply_repository(repository, config); !applied)
     return std::unexpected(applied.error());
   if (const Status applied = apply_environment(config); !applied)
     return std::unexpected(applied.error());

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json/json_document.h"
 #include "base/limits.h"
 #include "base/status.h"
 #include "cli/process/log.h"
@@ -74,7 +75,7 @@ struct Config : ClientSettings {
   LogSettings log;
   // [[policy]]
   Policies policies;
-  std::size_t policy_count = 0;
+  std::map<std::string, Json> policy_sections;  // as they were written, by prefix
   // [[schedule]]
   std::vector<Schedule> schedules;
 
@@ -88,9 +89,6 @@ struct Config : ClientSettings {
 [[nodiscard]] Status apply_environment(Config& config);
 // Sets "section.name" from a command-line value.
 [[nodiscard]] Status apply_setting(std::string_view name, const std::string& text, Config& config);
-
-// Values by "section.name".
-using NamedSettings = std::map<std::string, std::string>;
 
 // Defaults, then the file (`path`, or WAGGLE_CONFIG, or the default file if it exists), then the
 // environment. `used` gets the path of the file that was read, or nothing. The settings of a git

@@ -2,10 +2,7 @@
 
 #include <type_traits>
 
-#include "base/json/json_document.h"
-
 namespace waggle::cli {
-namespace {
 
 Json settings_json(const ConfigSection& section) {
   const auto to_json = []<typename Value>(const Value& value) {
@@ -16,17 +13,16 @@ Json settings_json(const ConfigSection& section) {
     else
       return Json(Json::Array(value.begin(), value.end()));
   };
-  Json settings = Json::object({{"[section]", section.name}});
+  Json settings = Json::Object();
   for (const ConfigItem& item : section.items)
     settings.set(item.name, item.value.table.is_null() ? std::visit(to_json, item.value.value)
                                                        : item.value.table);
   return settings;
 }
 
-}  // namespace
-
 Hash128 digest_of(const ConfigSection& section) {
   Json settings = settings_json(section);
+  settings.set("[section]", section.name);
   settings.erase("schema");
   return hash128(to_json(settings));
 }

@@ -5,10 +5,13 @@
 // change.
 
 #include "base/hash.h"
+#include "base/json/json_document.h"
 #include "cli/config/config.h"
 
 namespace waggle::cli {
 
+// The section's settings by name.
+[[nodiscard]] Json settings_json(const ConfigSection& section);
 // Leaves out a policy's schema. The digest of several sections is the sum of theirs.
 [[nodiscard]] Hash128 digest_of(const ConfigSection& section);
 // Of a policy's prefix and schema, whose file must have been inlined. Zero if it has no schema.

@@ -15,7 +15,7 @@ namespace waggle::cli {
 
 Status inline_schema_file(RawValue& setting, const std::string& config_path) {
   auto* const text = std::get_if<std::string>(&setting.value);
-  if (text == nullptr) return {};
+  if (text == nullptr || *text == "none") return {};
   const std::size_t first = text->find_first_not_of(" \t\r\n");
   if (first == std::string::npos || (*text)[first] == '{') return {};
 

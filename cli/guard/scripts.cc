@@ -111,7 +111,7 @@ $waggle_refs
 WAGGLE_REFS
 fi
 )sh",
-    .script_name = "waggle-guard-transaction",
+    .script_name = kTransactionScriptName,
     .script = kTransactionScript};
 
 const Hook kPreCommitHook{
@@ -119,7 +119,7 @@ const Hook kPreCommitHook{
     .call = R"sh(waggle_guard="$(git rev-parse --git-common-dir)/waggle-guard"; )sh"
             R"sh(if [ -f "$waggle_guard" ]; then sh "$waggle_guard" || exit 1; fi)sh"
             "\n",
-    .script_name = "waggle-guard",
+    .script_name = kPreCommitScriptName,
     .script = R"sh(
 [ "$WAGGLE_GUARD" != off ] || exit 0
 # `git clean -x` deletes the other hook if it is inside the worktree.

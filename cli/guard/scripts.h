@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <string_view>
 
-#include "cli/process/git.h"
+#include "ops/worktree/guard_settings.h"
 
 namespace waggle::cli::guard {
 

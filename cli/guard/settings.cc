@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "cli/guard/files.h"
-#include "cli/guard/scripts.h"
 #include "cli/guard/shell_text.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
@@ -16,29 +15,6 @@ namespace waggle::cli::guard {
 namespace {
 
 namespace fs = std::filesystem;
-
-fs::path keys_file(const Worktree& worktree) {
-  return worktree.git_directory / "waggle-keys";
-}
-
-Result<std::string> git_config(const Worktree& worktree, std::vector<std::string> arguments) {
-  arguments.insert(arguments.begin(),
-                   {"--git-dir=" + worktree.git_directory.string(), "config", "--local"});
-  return run_git(worktree.root, arguments);
-}
-
-NamedSettings configured_settings(const Worktree& worktree) {
-  NamedSettings settings;
-  // --git-dir would make git read a repository that it distrusts.
-  if (worktree.hooks.empty()) return settings;
-  const auto entries =
-      git_config(worktree, {"-z", "--get-regexp", R"(^waggle\.(coordinator|swarm)$)"});
-  for (const std::string& entry : output_fields(entries.value_or(""), '\0'))
-    if (const std::size_t end = entry.find('\n'); end != std::string::npos)
-      settings[entry.starts_with("waggle.swarm") ? "client.swarm" : "client.coordinator"] =
-          entry.substr(end + 1);
-  return settings;
-}
 
 // One agent's setup must not move the others to another swarm.
 Status check_shared_settings(const Worktree& worktree, const Config& config) {
@@ -76,31 +52,6 @@ Status store_shared_setting(const Worktree& worktree, const std::string& name,
 }
 
 }  // namespace
-
-NamedSettings read_settings(const Worktree& worktree, bool for_guard) {
-  // A submodule's files are claimed in the swarm of its superproject.
-  NamedSettings settings =
-      worktree.superproject ? read_settings(*worktree.superproject, for_guard) : NamedSettings();
-  settings.merge(configured_settings(worktree));
-  const fs::path old_script = kPreCommitHook.script_file(worktree);
-  const bool installed = is_present(kTransactionHook.script_file(worktree));
-  if (worktree.hooks.empty()) {
-    if (installed)
-      say(fmt::format("ignoring the guard's settings, because git is missing or cannot read '{}'",
-                      worktree.root.string()));
-    return settings;
-  }
-  if (!installed && !(for_guard && is_present(old_script))) return settings;
-  const auto read = [&](const char* name, const fs::path& file, const char* variable) {
-    if (std::string value = stored_variable(file_text(file), variable); !value.empty())
-      settings[name] = std::move(value);
-  };
-  read("client.coordinator", old_script, "WAGGLE_COORDINATOR");
-  read("client.swarm", old_script, "WAGGLE_SWARM");
-  read("client.key", keys_file(worktree), "WAGGLE_KEY");
-  read("client.coordinator_key", keys_file(worktree), "WAGGLE_COORDINATOR_KEY");
-  return settings;
-}
 
 Status store_settings(const Worktree& worktree, const std::string& agent, const Config& config) {
   Status done = check_shared_settings(worktree, config);

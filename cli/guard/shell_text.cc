@@ -5,12 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "ops/worktree/guard_settings.h"
+
 namespace waggle::cli::guard {
-namespace {
-
-constexpr std::string_view kEscapedQuote = R"('\'')";
-
-}  // namespace
 
 std::string single_quoted(std::string_view text) {
   std::string word = "'";
@@ -20,20 +17,6 @@ std::string single_quoted(std::string_view text) {
 
 std::string default_variable(std::string_view name, std::string_view value) {
   return fmt::format("[ -n \"${0}\" ] || export {0}={1}\n", name, single_quoted(value));
-}
-
-std::string stored_variable(std::string_view script, std::string_view name) {
-  const std::string assignment = fmt::format("export {}='", name);
-  const std::size_t start = script.find(assignment);
-  if (start == std::string_view::npos) return {};
-  script.remove_prefix(start + assignment.size());
-  for (std::string value; script.contains('\''); value += '\'') {
-    const std::size_t quote = script.find('\'');
-    value += script.substr(0, quote);
-    if (!script.substr(quote).starts_with(kEscapedQuote)) return value;
-    script.remove_prefix(quote + kEscapedQuote.size());
-  }
-  return {};
 }
 
 bool is_shell_script(const std::string& text) {

@@ -10,8 +10,6 @@ namespace waggle::cli::guard {
 [[nodiscard]] std::string single_quoted(std::string_view text);
 // A line that exports the variable unless it is set.
 [[nodiscard]] std::string default_variable(std::string_view name, std::string_view value);
-// The value that default_variable() wrote into the script, or an empty string.
-[[nodiscard]] std::string stored_variable(std::string_view script, std::string_view name);
 
 [[nodiscard]] bool is_shell_script(const std::string& text);
 // Makes the call the script's first command, so that nothing can exit before it.

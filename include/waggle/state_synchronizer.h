@@ -85,6 +85,9 @@ struct KeyRule {
   bool detach = false;
   // Takes only registers that their writer has signed, which needs SynchronizerConfig::key.
   bool signed_writes = false;
+  // A rule inherits `sealed`, `signed_writes`, `schema`, `validate`, `vote_permille` and `voters`
+  // from shorter prefixes, unless it sets them itself. If this is false, it has only its own.
+  bool inherits_guards = true;
 };
 
 // Agents that vote with one weight, under a name that proposals use (ProposalDraft::roles).

@@ -79,12 +79,41 @@ std::vector<ConfigSetting<ClientSettings>> client_setting_table() {
   };
 }
 
-Result<ClientSettings> load_client_settings() {
+Status apply_repository(const NamedSettings& repository, ClientSettings& settings) {
+  if (repository.empty()) return {};
+  const bool was_named = settings.coordinator == kDefaultCoordinator;
+  for (const ConfigSetting<ClientSettings>& row : client_setting_table()) {
+    const auto stored = repository.find(fmt::format("{}.{}", row.section, row.name));
+    if (stored == repository.end()) continue;
+    const auto& [name, text] = *stored;
+    if (const Status set = row.set(settings, {text, fmt::format("'{}'", text), false}); !set)
+      return failed(Code::kRejected, fmt::format("section [waggle] of git's configuration: {}: {}",
+                                                 name, set.error().text));
+  }
+  // `guard install` stores the address even if the user gave none.
+  if (!was_named && !repository.contains("client.key") &&
+      settings.coordinator == kDefaultCoordinator)
+    settings.coordinator.clear();
+  return {};
+}
+
+bool drop_foreign_keys(NamedSettings& repository, const std::string& coordinator) {
+  const auto installed = repository.find("client.coordinator");
+  if (installed == repository.end() || installed->second == coordinator) return false;
+  repository.erase("client.coordinator_key");
+  return repository.erase("client.key") > 0;
+}
+
+Result<ClientSettings> load_client_settings(const NamedSettings& repository) {
   const std::vector<ConfigSetting<ClientSettings>> table = client_setting_table();
   const std::string path = user_config_path();
   const Result<ConfigDocument> document = path.empty() ? ConfigDocument() : read_config_file(path);
   if (!document) return std::unexpected(document.error());
+  const char* const named = std::getenv("WAGGLE_CONFIG");
+  const bool file_wins = named != nullptr && *named != '\0';
   ClientSettings settings;
+  if (const Status set = file_wins ? apply_repository(repository, settings) : Status(); !set)
+    return std::unexpected(set.error());
   for (const ConfigSection& section : *document) {
     if (section.name != "client") continue;
     for (const ConfigItem& item : section.items) {
@@ -97,6 +126,8 @@ Result<ClientSettings> load_client_settings() {
         return std::unexpected(set.error());
     }
   }
+  if (const Status set = file_wins ? Status() : apply_repository(repository, settings); !set)
+    return std::unexpected(set.error());
   if (const Status set = apply_variables(table, settings); !set)
     return std::unexpected(set.error());
   return settings;

@@ -4,6 +4,7 @@
 // that a user's programs seal what the user's commands seal.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -26,8 +27,18 @@ struct ClientSettings {
 
 [[nodiscard]] std::vector<ConfigSetting<ClientSettings>> client_setting_table();
 
-// For a library: the defaults, then the user's file, then the environment. Other sections of the
-// file are not checked. Errors: kNotFound, kRejected.
-[[nodiscard]] Result<ClientSettings> load_client_settings();
+// Values by "section.name".
+using NamedSettings = std::map<std::string, std::string>;
+
+// Applies the settings of a git repository's guard. Fails with kRejected.
+[[nodiscard]] Status apply_repository(const NamedSettings& repository, ClientSettings& settings);
+// Another coordinator than the repository's would not accept its keys. Returns true if it has
+// removed them.
+bool drop_foreign_keys(NamedSettings& repository, const std::string& coordinator);
+
+// For a library: the defaults, then the user's file, then the environment. The repository's
+// settings override the file, unless WAGGLE_CONFIG names it. Other sections of the file are not
+// checked. Errors: kNotFound, kRejected.
+[[nodiscard]] Result<ClientSettings> load_client_settings(const NamedSettings& repository = {});
 
 }  // namespace waggle::cli

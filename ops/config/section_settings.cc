@@ -20,6 +20,18 @@
 namespace waggle::cli {
 namespace {
 
+bool is_word(const RawValue& raw, std::string_view word) {
+  const auto* text = std::get_if<std::string>(&raw.value);
+  return text != nullptr && *text == word;
+}
+
+// A guard that is set to false is not inherited.
+Status store_guard(const RawValue& raw, bool& guard, bool& waived) {
+  Status stored = store_switch(raw, guard);
+  waived = !guard;
+  return stored;
+}
+
 Status as_vote(const RawValue& raw, std::uint32_t& permille) {
   if (store_choice(raw, permille, {"simple", "supermajority", "strong", "unanimous"},
                    {510U, 660U, 750U, 1000U}))
@@ -64,7 +76,8 @@ Status set_prefix(Policy& policy, const RawValue& raw) {
 const PolicySetting kPolicySettings[] = {
     {"prefix", "\"plan/\"",
      "Key prefix that the policy applies to; the longest match wins. \"plan/*\" means the same\n"
-     "as \"plan/\", and \"\" matches all keys.",
+     "as \"plan/\", and \"\" matches all keys. A policy inherits `schema`, `vote`, `voters`,\n"
+     "`signed` and `sealed` from shorter prefixes, unless it sets them itself.",
      set_prefix},
     {"class", "\"durable\"",
      "\"durable\" or \"ephemeral\". Ephemeral keys, for data such as presence, stay in memory\n"
@@ -85,8 +98,10 @@ const PolicySetting kPolicySettings[] = {
      }},
     {"schema", R"('{"type": "object"}')",
      "JSON Schema (draft 2020-12 or 7) that every value must match: the schema itself as JSON\n"
-     "text, or the name of its file, relative to this one. Default: none.",
+     "text, or the name of its file, relative to this one. \"none\" drops an inherited schema.",
      [](Policy& policy, const RawValue& raw) -> Status {
+       policy.waived.validation = is_word(raw, "none");
+       if (policy.waived.validation) return {};
        const Result<std::string> text = as_text(raw, "a file name, or a JSON Schema in quotes");
        if (!text) return std::unexpected(text.error());
        return store(JsonSchema::compile(*text), policy.schema);
@@ -241,12 +256,18 @@ const PolicySetting kPolicySettings[] = {
     {"vote", "\"supermajority\"",
      "Allow writes only through proposals approved by this fraction of the voters: a number\n"
      "above 0.5, \"simple\" (0.51), \"supermajority\" (0.66), \"strong\" (0.75) or\n"
-     "\"unanimous\".",
-     [](Policy& policy, const RawValue& raw) { return as_vote(raw, policy.vote_permille); }},
+     "\"unanimous\". \"none\" drops an inherited vote.",
+     [](Policy& policy, const RawValue& raw) {
+       policy.waived.vote = is_word(raw, "none");
+       return policy.waived.vote ? Status() : as_vote(raw, policy.vote_permille);
+     }},
     {"voters", "[\"ada\", \"bob\"]",
      "For \"quorum\" and `vote`: the agents that vote, whether they are connected or not.\n"
-     "Default: all members.",
-     [](Policy& policy, const RawValue& raw) { return as_voters(raw, policy.voters); }},
+     "Default: the inherited voters, or else \"all\", which means all members.",
+     [](Policy& policy, const RawValue& raw) {
+       policy.waived.voters = is_word(raw, "all");
+       return policy.waived.voters ? Status() : as_voters(raw, policy.voters);
+     }},
     {"min_voters", "0",
      "For \"quorum\": a round decides nothing while its roster has fewer voters.",
      [](Policy& policy, const RawValue& raw) {
@@ -276,11 +297,15 @@ const PolicySetting kPolicySettings[] = {
     {"signed", "false",
      "Accept only registers signed by their writer; verify them with `waggle audit verify`.\n"
      "Requires a coordinator key and a strategy that does not merge.",
-     [](Policy& policy, const RawValue& raw) { return store_switch(raw, policy.signed_writes); }},
+     [](Policy& policy, const RawValue& raw) {
+       return store_guard(raw, policy.signed_writes, policy.waived.signed_writes);
+     }},
     {"sealed", "false",
      "Accept only registers encrypted with a group key (see `waggle keys group`), which the\n"
      "coordinator cannot read. Requires a strategy that does not merge.",
-     [](Policy& policy, const RawValue& raw) { return store_switch(raw, policy.sealed); }},
+     [](Policy& policy, const RawValue& raw) {
+       return store_guard(raw, policy.sealed, policy.waived.sealed);
+     }},
     {"detach", "false",
      "Keep registers of any size on disk only, and send agents their stubs. Requires the strategy\n"
      "lww, fww, keep or manual.",

@@ -24,6 +24,7 @@
 #include "ops/input/json_lines.h"
 #include "ops/input/op_words.h"
 #include "ops/json/whole_values.h"
+#include "ops/worktree/guard_settings.h"
 #include "protocol/writes/shape.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/target.h"
@@ -47,7 +48,7 @@ void try_json(std::string_view text) {
     WAGGLE_CHECK(!document, "refused here and read as a document");
     return;
   }
-  if (std::vector<Entry> entries; add_import_entries(*json, entries))
+  if (std::vector<Entry> entries; add_import_entries(*json, {"default", true}, entries))
     for (const Entry& entry : entries) WAGGLE_CHECK(check_entry(entry).has_value());
   const std::string line = json->dump();
   WAGGLE_CHECK(line.find('\n') == std::string::npos);

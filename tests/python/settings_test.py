@@ -1,6 +1,8 @@
 """Python takes its defaults from the user's settings, and hides the secrets of its environment."""
 
+import contextlib
 import os
+import subprocess
 import unittest.mock
 
 import program
@@ -36,6 +38,16 @@ class Settings(program.Case):
         os.environ["WAGGLE_GROUP_KEYS"] = "~/variable"
         self.assertEqual(sealed_by(waggle.Agent("bob")), ["variable/bob"])
         self.assertEqual(sealed_by(waggle.Agent("eve", group_keys=[])), [])
+
+    def test_a_guarded_worktree_chooses_the_swarm_as_it_does_for_commands(self) -> None:
+        self.serve("--memory")
+        subprocess.run(["git", "init", "-q", self.directory], check=True)
+        self.out("guard", "install", "--as", "bob", "--swarm", "project")
+        with contextlib.chdir(self.directory):
+            with waggle.Agent("ada", timeout=PATIENCE) as ada, ada.hold(path="parser.c"):
+                self.assertEqual(len(self.json("claim", "ls")["claims"]), 1)
+            with waggle.Agent("ada", swarm="named", timeout=PATIENCE) as ada:
+                self.assertEqual(ada.swarm, "named")
 
     def test_the_users_keys_open_their_coordinator_and_spare_an_embedded_one(self) -> None:
         self.issue_keys("ada")

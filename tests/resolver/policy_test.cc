@@ -1,5 +1,6 @@
 #include "resolver/policy.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -86,6 +87,48 @@ BOOST_AUTO_TEST_CASE(random_policies_agree_with_a_search_of_all_of_them) {
       BOOST_REQUIRE(policies.of(key).prefix == longest);
     }
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_longer_prefix_inherits_the_guards_and_nothing_else_in_any_order) {
+  std::vector<Policy> given = {policy_of("plan/"), policy_of("plan/draft/"),
+                               policy_of("plan/draft/open/"), policy_of("plan/draft/open/x")};
+  given[0].vote_permille = 1000;
+  given[0].voters = {AgentId("ada")};
+  given[0].schema = *JsonSchema::compile(R"({"type":"object"})");
+  given[0].live_millis = 1'000;
+  given[0].strategy = Strategy::kKeep;
+  given[2].waived.vote = true;
+  do {
+    Policies policies;
+    for (const Policy& one : given) BOOST_REQUIRE(policies.add(one));
+    const Policy& draft = policies.of("plan/draft/a");
+    BOOST_TEST((draft.vote_permille == 1000 && draft.voters.size() == 1 && draft.schema));
+    BOOST_TEST((!draft.live_millis && draft.strategy == Strategy::kLww));
+    const Policy& open = policies.of("plan/draft/open/x");
+    BOOST_TEST((open.vote_permille == 0 && open.voters.empty() && open.schema));
+  } while (std::ranges::next_permutation(given, {}, &Policy::prefix).found);
+}
+
+BOOST_AUTO_TEST_CASE(a_policy_that_contradicts_an_inherited_guard_is_told_how_to_drop_it) {
+  std::vector<Policy> given = {policy_of("secret/notes/"), policy_of("secret/")};
+  given[0].strategy = Strategy::kMerge;
+  given[1].sealed = true;
+  const Status refused = Policies().add_all(given);
+  BOOST_REQUIRE(!refused);
+  BOOST_TEST(refused.error().text.contains("`sealed = false`"), refused.error().text);
+  given[0].waived.sealed = true;
+  BOOST_TEST(Policies().add_all(given).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(a_tree_inherits_the_default_vote_but_not_the_default_schema) {
+  std::vector<Policy> given = {policy_of(""), policy_of("~tree/notes/"), policy_of("~task/")};
+  given[0].vote_permille = 660;
+  given[0].schema = *JsonSchema::compile("{}");
+  Policies policies;
+  BOOST_REQUIRE(policies.add_all(given));
+  const Policy& notes = policies.of("~tree/notes/text/a");
+  BOOST_TEST((notes.vote_permille == 660 && !notes.schema));
+  BOOST_TEST(policies.of("~task/a").vote_permille == 0U);
 }
 
 BOOST_AUTO_TEST_CASE(the_default_may_be_given_once) {

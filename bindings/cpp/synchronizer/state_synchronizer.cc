@@ -136,6 +136,7 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     return std::unexpected(limits.error());
   if (const Status added = add_mergers(config.mergers, options.core.policies); !added)
     return std::unexpected(added.error());
+  std::vector<Policy> policies;
   for (const KeyRule& rule : config.rules) {
     Policy policy = to_policy(rule.resolve);
     const Result<std::string> prefix = policy_prefix(rule.prefix);
@@ -159,15 +160,17 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     policy.sealed = rule.sealed;
     policy.signed_writes = rule.signed_writes;
     policy.detach = rule.detach;
+    if (!rule.inherits_guards) policy.waived = {true, true, true, true, true};
     if (Status set = set_validation(rule, policy); !set) return std::unexpected(set.error());
     if (policy.uses(Strategy::kCustom) && !policy.merger.empty() &&
         options.core.policies.merger(policy.merger) == nullptr)
       return failed(Code::kRejected, fmt::format("the rule for '{}' names the merger '{}', which "
                                                  "is not among `mergers`",
                                                  policy.prefix, policy.merger));
-    if (Status added = options.core.policies.add(std::move(policy)); !added)
-      return std::unexpected(std::move(added.error()));
+    policies.push_back(std::move(policy));
   }
+  if (Status added = options.core.policies.add_all(std::move(policies)); !added)
+    return std::unexpected(std::move(added.error()));
   for (const VotingRoleRule& rule : config.roles) {
     VotingRole role;
     for (const std::string& agent : rule.agents) role.agents.insert(AgentId(agent));

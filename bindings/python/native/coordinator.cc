@@ -22,9 +22,15 @@ namespace waggle::python {
 namespace {
 
 Policy parse_policy(const Arguments& rule) {
-  Policy policy = value_or_throw(cli::read_policy(*rule.json().object()));
-  value_or_throw(Policies().add(policy));
-  return policy;
+  return value_or_throw(cli::read_policy(*rule.json().object()));
+}
+
+Policies parse_policies(const Json& rules) {
+  std::vector<Policy> given;
+  for (const Json& rule : *rules.array()) given.push_back(parse_policy(Arguments(rule)));
+  Policies policies;
+  value_or_throw(policies.add_all(std::move(given)));
+  return policies;
 }
 
 Schedule parse_schedule(Json::Object given) {
@@ -42,6 +48,7 @@ Schedule parse_schedule(Json::Object given) {
 std::string resolve_offers(const std::string& rule, const std::string& calls,
                            const std::vector<std::pair<std::string, std::uint64_t>>& sources) {
   const Policy policy = parse_policy(parse_options(rule));
+  value_or_throw(Policies().add(policy));
   const auto offers = value_or_throw(parse_offers(value_or_throw(parse_json(calls))));
   RoundQuestion question{};
   question.policy = &policy;
@@ -77,8 +84,7 @@ class NativeCoordinator : public ProcessBound {
     options.listen = given.text("listen");
     options.data = given.text("data");
     options.users = value_or_throw(LocalUsers::named(given.texts("allowed_users")));
-    for (const Json& rule : *given.find("policies")->array())
-      value_or_throw(options.core.policies.add(parse_policy(Arguments(rule))));
+    options.core.policies = parse_policies(*given.find("policies"));
     for (const Json& one : *given.find("schedules")->array())
       value_or_throw(add_schedule(parse_schedule(*one.object()), options.core.schedules));
     for (const auto& [category, simulation] : simulations) {
@@ -118,7 +124,8 @@ class NativeCoordinator : public ProcessBound {
 }  // namespace
 
 void bind_coordinator(py::module_& module) {
-  module.def("check_policy", [](const std::string& rule) { parse_policy(parse_options(rule)); });
+  module.def("check_policies",
+             [](const std::string& rules) { parse_policies(value_or_throw(parse_json(rules))); });
   module.def("check_json", [](const std::string& text) { value_or_throw(parse_json(text)); });
   module.def("resolve", &resolve_offers);
   BoundClass<NativeCoordinator>(module, "Coordinator")

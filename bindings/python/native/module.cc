@@ -6,19 +6,20 @@
 #include "bindings/python/native/plain_calls.h"
 #include "bindings/python/native/support.h"
 #include "memory/forks.h"
-#include "ops/config/client_settings.h"
 #include "ops/input/durations.h"
 #include "ops/operation.h"
 #include "ops/workers/secret_masking.h"
+#include "ops/worktree/guard_settings.h"
 #include "protocol/calls/rounds.h"
 #include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::python {
 namespace {
 
-py::dict user_settings() {
+py::dict user_settings(const std::string& coordinator) {
   using namespace pybind11::literals;
-  const cli::ClientSettings settings = value_or_throw(cli::load_client_settings());
+  const cli::ClientSettings settings =
+      value_or_throw(cli::guard::load_library_settings(coordinator));
   return py::dict("coordinator"_a = settings.coordinator, "swarm"_a = settings.swarm,
                   "timeout_ms"_a = settings.timeout_given ? settings.timeout_millis : 0,
                   "key"_a = settings.key, "coordinator_key"_a = settings.coordinator_key,

@@ -51,11 +51,12 @@ def connection_options(coordinator: str | SwarmCoordinator | None, swarm: str | 
                        timeout: Duration | None, key: Path | None, coordinator_key: Path | None,
                        group_keys: Sequence[Path] | None) -> dict[str, Any]:
     """The options that native agents and clients share. The user's settings are the defaults."""
-    options = _native.user_settings()
+    is_embedded = isinstance(coordinator, SwarmCoordinator) and coordinator._address is None
     if isinstance(coordinator, SwarmCoordinator):
-        if coordinator._address is None:  # the user's keys are for another coordinator
-            options.update(key="", coordinator_key="")
         coordinator = coordinator.endpoint
+    options = _native.user_settings(coordinator or "")
+    if is_embedded:  # the user's keys are for another coordinator
+        options.update(key="", coordinator_key="")
     options["coordinator"] = coordinator or options["coordinator"]
     options["endpoint"] = _native.coordinator_or_default(options["coordinator"])
     options["swarm"] = swarm or options["swarm"]
@@ -285,6 +286,13 @@ class AgentBase(FileOperations[R]):
 
     def _area_feed(self, space: str, options: dict[str, Any]) -> AreaFeed:
         return AreaFeed(self._session, _CallBuilder().presence_watch(space, **options))
+
+    @staticmethod
+    def _checked_decision(proposal: Reply) -> Reply:
+        if proposal.get("applied") is False:
+            raise Conflict(f"proposal '{proposal['id']}' was approved, but its writes were not "
+                           f"applied: {proposal['not_applied']}", proposal)
+        return proposal
 
     def _proposal_feed(self, pattern: str) -> ChangeFeed:
         if self._partial:

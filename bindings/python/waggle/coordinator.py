@@ -104,8 +104,7 @@ class SwarmCoordinator:
             raise Rejected("check_formats needs schemas")
         self._check_formats = bool(check_formats)
         self._detach = dict.fromkeys([detach] if isinstance(detach, str) else detach, True)
-        for prefix in (*self._policies, *self._schemas, *self._detach):
-            _native.check_policy(to_json(self._policy(prefix)))
+        _native.check_policies(to_json(self._all_policies()))
         self._server: _native.Coordinator | None = None
         self._address: str | None = None  # of a coordinator that runs elsewhere
         self._clients: set[_native.Client] = set()
@@ -123,13 +122,11 @@ class SwarmCoordinator:
                 _lifetime.register(self)
                 return self._address
             if self._server is None:
-                prefixes = {prefix.rstrip("*")
-                            for prefix in (*self._policies, *self._schemas, *self._detach)}
-                policies = [self._policy(prefix) for prefix in prefixes]
                 threads = {category: SimulationThread(category, rules)
                            for category, rules in self._simulations.items()}
                 self._server = _native.Coordinator(
-                    to_json({"listen": self._listen, "data": self._data, "policies": policies,
+                    to_json({"listen": self._listen, "data": self._data,
+                             "policies": self._all_policies(),
                              "schedules": self._schedules, "allowed_users": self._allowed_users}),
                     {category: thread.native for category, thread in threads.items()})
                 _lifetime.register(self)
@@ -203,11 +200,15 @@ class SwarmCoordinator:
             if resolver is not None:
                 self._policies[""] = resolver
 
+    def _all_policies(self) -> list[dict[str, Any]]:
+        given = (*self._policies, *self._schemas, *self._detach)
+        return [self._policy(prefix) for prefix in {prefix.rstrip("*") for prefix in given}]
+
     def _policy(self, prefix: str) -> dict[str, Any]:
         given = _applying_to(prefix, self._policies) or {}
         policy = given._policy() if isinstance(given, ConflictResolver) else dict(given)
         policy["prefix"] = prefix
-        if "schema" in policy:
+        if policy.get("schema", "none") != "none":
             policy["schema"] = schema_text(policy["schema"])
         if _applying_to(prefix, self._detach):
             policy["detach"] = True
@@ -225,7 +226,7 @@ class SwarmCoordinator:
             options = {"coordinator": self.endpoint, "swarm": swarm_id}
             idle = self._idle.setdefault(swarm_id, [])
             if not idle and self._address is not None:
-                settings = _native.user_settings()
+                settings = _native.user_settings(self._address)
                 options = {name: value for name, value in settings.items() if value} | options
             client = idle.pop() if idle else _native.Client(to_json(options))
             self._clients.add(client)

@@ -93,7 +93,7 @@ class ConflictResolver:
     def __post_init__(self) -> None:
         if not 0.5 < self.quorum <= 1:
             raise Rejected("quorum must be above 0.5 and at most 1")
-        _native.check_policy(to_json(self._policy()))
+        _native.check_policies(to_json([self._policy()]))
 
     def resolve(self, state_key: str, versions: Sequence[StateVersion]) -> StateVersion:
         """Decides as a round would. Metadata can give a `crdt_type` and a `vector_clock`.

@@ -145,7 +145,7 @@ elements_max = 7
   BOOST_TEST(config->coordinator == "tcp://10.0.0.1:4600");
   BOOST_TEST(config->swarm == "bees");
   BOOST_TEST(config->timeout_millis == 1'000);
-  BOOST_TEST(config->policy_count == 4U);
+  BOOST_TEST(config->policy_sections.size() == 4U);
   const Policy& plan = config->policies.of("plan/a");
   BOOST_TEST((plan.strategy == Strategy::kQuorum));
   BOOST_TEST((plan.otherwise == Strategy::kLww));
@@ -312,7 +312,7 @@ BOOST_AUTO_TEST_CASE(the_default_file_checks_and_means_the_defaults) {
   BOOST_TEST(config->round_timeout_millis == defaults.round_timeout_millis);
   BOOST_TEST(config->timeout_millis == defaults.timeout_millis);
   BOOST_TEST(config->coordinator == coordinator_or_default(defaults.coordinator));
-  BOOST_TEST(config->policy_count == 1U);
+  BOOST_TEST(config->policy_sections.size() == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(directories_follow_the_xdg_variables) {

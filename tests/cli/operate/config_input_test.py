@@ -15,6 +15,16 @@ class ConfigInput(program.Case):
         self.assertIn(done.returncode, (1, 2), done.stderr)
         self.assertIn(cause, done.stderr)
 
+    def test_check_shows_the_guards_that_each_prefix_inherits(self):
+        path = self.file("""policy = [
+            {prefix = "plan/draft", time_to_live = "1h"},
+            {prefix = "plan/open", vote = "none", schema = "none", voters = "all"},
+            {prefix = "plan/", vote = "unanimous", voters = ["ada"], schema = '{}', history = 2}]""")
+        shown = {one.pop("prefix"): one for one in self.json("config", "check", path)["effective"]}
+        self.assertEqual(shown["plan/draft"],
+                         {"time_to_live": "1h", "schema": "{}", "vote": 1, "voters": ["ada"]})
+        self.assertEqual(shown["plan/open"], {"vote": "none", "schema": "none", "voters": "all"})
+
     def test_check_refuses_what_serve_refuses(self):
         self.file("nonsense\n").rename(self.directory / "bad")
         self.out("keys", "new", "good")
@@ -71,9 +81,11 @@ class ConfigInput(program.Case):
         path = self.file('[[role]]\nname = "r"\nagents = ["w-*"]\n')
         self.assertIn("'w-*' is matched literally", self.expect(0, "config", "check", path).stderr)
 
-    def test_a_prefix_in_an_access_rule_gets_a_warning(self):
-        path = self.file('[[rule]]\nagents = ["*"]\nkeys = ["plan/"]\nallow = ["read"]\n')
-        self.serve("--memory", "--access-rules", path).wait_for_message("use 'plan/*'")
+    def test_a_prefix_in_an_access_rule_covers_its_keys(self):
+        path = self.file('[[rule]]\nagents = ["*"]\nkeys = ["plan/"]\nallow = ["write"]\n')
+        self.serve("--memory", "--access-rules", path)
+        self.out("state", "put", "plan/goal", "north")
+        self.expect(7, "state", "put", "plans", "north")
 
     def test_nan_is_not_a_fraction(self):
         for value in ("nan", '"nan%"'):
