@@ -35,7 +35,7 @@ void OnChange::add(std::string key, std::uint64_t revision, const Json& change,
   Waiting waiting{std::move(key), revision, change.dump() + '\n', std::move(received)};
   const std::size_t bytes = waiting.input.size();
   auto call = [this, one = std::move(waiting)](const std::stop_token&) {
-    run(one);
+    run_until_finished(one);
     const std::lock_guard lock(mutex_);
     if (of_ == Of::kChange && !stopping_) handled_.emplace_back(one.key, one.revision);
     --unfinished_;
@@ -119,6 +119,7 @@ std::size_t OnChange::stop() {
     const std::lock_guard lock(mutex_);
     if (!std::exchange(stopping_, true)) given_up = unfinished_;
   }
+  stop_requested_.notify_all();
   runs_.stop();
   signal_children(SIGTERM);
   runs_.wait_until_idle(std::chrono::seconds(1));
@@ -132,7 +133,18 @@ void OnChange::report(Json event) {
   if (reports_.size() > kQueueMax) reports_.erase(reports_.begin());
 }
 
-void OnChange::run(const Waiting& change) {
+void OnChange::run_until_finished(const Waiting& change) {
+  constexpr std::chrono::milliseconds kFirstPause{500};
+  constexpr std::chrono::milliseconds kLongestPause{30'000};
+  for (auto pause = kFirstPause; !run(change) && of_ == Of::kChange;
+       pause = std::min(2 * pause, kLongestPause)) {
+    wake_();  // for the report
+    std::unique_lock lock(mutex_);
+    if (stop_requested_.wait_for(lock, pause, [this] { return stopping_; })) return;
+  }
+}
+
+bool OnChange::run(const Waiting& change) {
   Json failure;
   failure.set("event", event("failed")).set("key", change.key).set("revision", change.revision);
   const int answer = of_ == Of::kProposal ? memory_file({}) : -1;
@@ -141,7 +153,7 @@ void OnChange::run(const Waiting& change) {
     if (answer >= 0) close(answer);
     report(
         failure.set("text", fmt::format("/bin/sh could not be started: {}", std::strerror(errno))));
-    return;
+    return false;
   }
   // Seen first and reaped under the lock, so that stop() never kills a number that was given anew.
   siginfo_t seen{};
@@ -163,13 +175,14 @@ void OnChange::run(const Waiting& change) {
     const std::lock_guard lock(mutex_);
     if (result == 0 && !stopping) answers_.emplace_back(change.key, std::move(text));
   }
-  if (result == 0 || stopping) return;
+  if (result == 0 || stopping) return result == 0;
   if (WIFEXITED(result)) {
     failure.set("exit", WEXITSTATUS(result));
   } else {
     failure.set("signal", WTERMSIG(result));
   }
   report(std::move(failure));
+  return false;
 }
 
 pid_t OnChange::spawn(const Waiting& change, int answer) {

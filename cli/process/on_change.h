@@ -6,11 +6,15 @@
 // standard input (a file in memory, so a command that never reads it does no harm); its standard
 // output goes to our standard error, since ours carries data, and of a proposal it is the answer.
 //
+// A change is finished only when its command exits with 0. Until then the command is repeated,
+// with a growing pause, and later changes wait.
+//
 // Bound: beyond kQueueMax waiting changes or kQueueBytesMax the oldest is dropped, which is
 // reported.
 //
 // Thread safety: one thread uses it; `wake` is called from its own threads.
 
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -49,7 +53,7 @@ class OnChange {
   void add(std::string key, std::uint64_t revision, const Json& change,
            std::optional<ReceivedCommand::Item> received = {});
   [[nodiscard]] ReceivedCommand take_received();
-  // The key and revision of each run that has ended by itself since the last call. Only of changes.
+  // The key and revision of each change that has finished since the last call.
   [[nodiscard]] std::vector<std::pair<Key, Revision>> take_handled();
   // True if add() would drop no change to make room for any one record.
   [[nodiscard]] bool has_room();
@@ -77,7 +81,9 @@ class OnChange {
   };
   void kill_retired_if_full();
   void signal_children(int signal);
-  void run(const Waiting& change);
+  void run_until_finished(const Waiting& change);
+  // Returns true if the command has exited with 0.
+  bool run(const Waiting& change);
   // Starts the command. -1: could not be.
   pid_t spawn(const Waiting& change, int answer);
   [[nodiscard]] std::string event(std::string_view what) const;
@@ -89,6 +95,7 @@ class OnChange {
   const Of of_;
 
   std::mutex mutex_;
+  std::condition_variable stop_requested_;
   // Guarded by mutex_:
   std::vector<Json> reports_;
   ReceivedCommand received_;

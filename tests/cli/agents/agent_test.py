@@ -158,19 +158,21 @@ class Lines(program.Case):
         second = self.agent("a")
         self.assertIn("id_in_use", second.wait_for("link", state="lost")["text"])
 
-    def test_on_change_runs_a_command_for_each_change(self):
+    def test_on_change_runs_a_command_for_each_change_until_it_succeeds(self):
         log = self.directory / "log"
-        command = f'echo "$WAGGLE_CHANGED_KEY $WAGGLE_REVISION $(cat)" >> {log}; test "$WAGGLE_CHANGED_KEY" != bad'
+        command = (f'echo "$WAGGLE_CHANGED_KEY $WAGGLE_REVISION $(cat)" >> {log}; '
+                   'test "$WAGGLE_CHANGED_KEY" != bad || ! mkdir failed-once')
         agent = self.attached_agent("a", "--on-change", command)
         self.out("state", "put", "k", "v")
         self.out("state", "put", "bad", "v")
         failed = agent.wait_for("on_change_failed")
         self.assertEqual((failed["key"], failed["revision"], failed["exit"]), ("bad", 2, 1))
         self.out("state", "rm", "k")
-        self.until(lambda: len(log.read_text().splitlines()) == 3, "three runs")
+        self.until(lambda: len(log.read_text().splitlines()) == 4, "four runs")
         lines = log.read_text().splitlines()
         self.assertTrue(lines[0].startswith('k 1 {"event":"change","key":"k","version":1'))
-        self.assertIn('"deleted":true', lines[2])
+        self.assertEqual(lines[1], lines[2])  # the failed change came again, before the next
+        self.assertIn('"deleted":true', lines[3])
 
     def test_changes_that_on_change_never_got_fail_the_agent(self):
         agent = self.attached_agent("a", "--on-change", "sleep 60", "--drain", "100ms", "--changes")

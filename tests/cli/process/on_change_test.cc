@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <semaphore>
 #include <sstream>
 #include <thread>
 
@@ -40,14 +41,15 @@ BOOST_AUTO_TEST_CASE(the_command_gets_the_change_and_its_key_in_order) {
   std::remove(path);
 }
 
-BOOST_AUTO_TEST_CASE(a_run_that_fails_is_reported) {
-  OnChange hook("exit 7", {}, [] {});
+BOOST_AUTO_TEST_CASE(a_change_whose_command_fails_is_reported_and_never_finishes) {
+  std::counting_semaphore<> woken(0);
+  OnChange hook("exit 7", {}, [&] { woken.release(); });
   hook.add("k", 3, line("x"));
-  wait_until_idle(hook);
-  const auto reports = hook.take_reports();
-  BOOST_REQUIRE(reports.size() == 1U);
-  BOOST_TEST(reports[0].dump() ==
+  woken.acquire();
+  BOOST_TEST(hook.take_reports().at(0).dump() ==
              R"({"event":"on_change_failed","key":"k","revision":3,"exit":7})");
+  BOOST_TEST(hook.stop() == 1U);
+  BOOST_TEST(hook.take_handled().empty());
 }
 
 BOOST_AUTO_TEST_CASE(the_oldest_is_dropped_when_too_many_wait) {
