@@ -225,6 +225,15 @@ class AgentTest(Case):
             self.assertEqual(self.ada.decision(proposal.proposal_id).state, "approved")
         self.assertEqual(self.ada.get("k"), 1)
 
+    def test_a_decision_whose_writes_were_refused_raises(self):
+        self.ada.put("k", 1)
+        proposal = self.ada.propose("go", electorate=["ada"],
+                                    writes=[{"key": "k", "value": 2, "if_version": 0}])
+        self.ada.vote(proposal.proposal_id, "for")
+        with self.assertRaisesRegex(waggle.Conflict, "were not applied") as raised:
+            self.ada.decision(proposal.proposal_id)
+        self.assertEqual(raised.exception.reply["state"], "approved")
+
     def test_a_raising_handler_misses_only_that_round(self):
         self.ada.close()
         raised = threading.Event()

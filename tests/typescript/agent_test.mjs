@@ -196,6 +196,9 @@ await scenario("handlers answer rounds and proposals, and survive exceptions", a
     assert.equal((await swarm.client().decision(id)).state, state);
   }
   assert.match(String(swarm.errors.pop()), /undecided/);
+  const writes = [{ key: "plan", value: "new", if_version: 0 }];
+  const { id } = await ada.propose("outdated", { body: "good", writes });
+  await assert.rejects(ada.decision(id), { name: "Conflict", message: /were not applied/ });
 });
 
 await scenario("a reported value that cannot be encoded spoils only its key", async (swarm) => {

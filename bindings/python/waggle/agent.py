@@ -188,13 +188,16 @@ class Agent(AgentBase[Reply]):
             return pool.outcomes()
 
     def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
-        """Waits until a proposal closes, and returns it with its `state`."""
+        """Waits until a proposal closes, and returns it with its `state`.
+
+        Raises Conflict if it was approved, but its writes were refused.
+        """
         self.proposal_show(proposal_id)
         with Stream(self._proposal_feed(proposal_id), timeout) as changes:
             for change in changes:
                 if change.deleted or change.value["state"] != "open":
                     if (proposal := self.proposal_show(proposal_id))["state"] != "open":
-                        return proposal
+                        return self._checked_decision(proposal)
         raise Unavailable("the agent is closed")
 
     def counter(self, key: str, type: handles.CounterType | None = None

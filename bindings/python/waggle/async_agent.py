@@ -282,13 +282,16 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             return pool.outcomes()
 
     async def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
-        """Waits until a proposal closes, and returns it with its `state`."""
+        """Waits until a proposal closes, and returns it with its `state`.
+
+        Raises Conflict if it was approved, but its writes were refused.
+        """
         await self.proposal_show(proposal_id)
         async with AsyncStream(self._proposal_feed(proposal_id), timeout) as changes:
             async for change in changes:
                 if change.deleted or change.value["state"] != "open":
                     if (proposal := await self.proposal_show(proposal_id))["state"] != "open":
-                        return proposal
+                        return self._checked_decision(proposal)
         raise Unavailable("the agent is closed")
 
     def counter(self, key: str, type: handles.CounterType | None = None

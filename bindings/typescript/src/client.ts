@@ -67,6 +67,12 @@ function metadataAfter(
   return { ...Object.fromEntries(Object.entries(old).filter(isKept)), ...options.metadata };
 }
 
+function checkedDecision(proposal: ProposalInfo): ProposalInfo {
+  if (proposal.applied !== false) return proposal;
+  const text = `proposal '${proposal.id}' was approved, but its writes were not applied`;
+  throw new Conflict(`${text}: ${proposal.not_applied}`, Object(proposal));
+}
+
 /** Reads, writes and follows a swarm without joining it. */
 export class Client extends Operations {
   protected readonly connection: Connection;
@@ -255,12 +261,12 @@ export class Client extends Operations {
   /** Waits until a proposal closes, and returns it with its `state`. */
   async decision(proposalId: string, { signal }: CallOptions = {}): Promise<ProposalInfo> {
     const proposal = await this.proposalShow(proposalId, { signal });
-    if (proposal.state !== "open") return proposal;
+    if (proposal.state !== "open") return checkedDecision(proposal);
     const key = `~proposal/${proposalId}`;
     for await (const change of this.changes<ProposalInfo>(key, { since: 0, signal }))
       if (change.value?.state !== "open") {
         const latest = await this.proposalShow(proposalId, { signal });
-        if (latest.state !== "open") return latest;
+        if (latest.state !== "open") return checkedDecision(latest);
       }
     throw this.connection.closed.reason;
   }
