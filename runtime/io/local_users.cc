@@ -25,6 +25,7 @@ namespace waggle {
 namespace {
 
 constexpr uid_t kFirstPersonalUser = 1'000;
+constexpr uid_t kDefaultOverflowUser = 65'534;
 constexpr std::uint32_t kLoopbackInterface = 1;
 
 // One end of a TCP connection, in network byte order.
@@ -110,9 +111,23 @@ std::optional<uid_t> find_user(const std::string& name) {
   return found != nullptr ? std::optional(entry.pw_uid) : std::nullopt;
 }
 
-}  // namespace
+// The kernel reports every user that a user namespace does not map as one and the same id.
+bool stands_for_unmapped_users(uid_t user) {
+  static const std::optional<uid_t> overflow = []() -> std::optional<uid_t> {
+    uid_t inside = 0;
+    uid_t outside = 0;
+    uid_t count = 0;
+    std::ifstream map("/proc/self/uid_map");
+    map >> inside >> outside >> count;
+    if (!map.is_open() || count == UINT32_MAX) return std::nullopt;
+    uid_t id = kDefaultOverflowUser;
+    std::ifstream("/proc/sys/kernel/overflowuid") >> id;
+    return id;
+  }();
+  return user == overflow;
+}
 
-std::optional<uid_t> peer_user(int connection) {
+std::optional<uid_t> reported_user(int connection) {
   sockaddr_storage own{};
   sockaddr_storage peer{};
   socklen_t size = sizeof own;
@@ -133,6 +148,13 @@ std::optional<uid_t> peer_user(int connection) {
   return owner_by_proc(mapped_to_ipv6(tcp_end(peer)), mapped_to_ipv6(tcp_end(own)));
 }
 
+}  // namespace
+
+std::optional<uid_t> peer_user(int connection) {
+  const std::optional<uid_t> user = reported_user(connection);
+  return user && stands_for_unmapped_users(*user) ? std::nullopt : user;
+}
+
 Result<LocalUsers> LocalUsers::named(const std::vector<std::string>& names) {
   LocalUsers users;
   for (const std::string& name : names) {
@@ -149,9 +171,10 @@ Result<LocalUsers> LocalUsers::named(const std::vector<std::string>& names) {
 Status LocalUsers::admit(std::optional<uid_t> user) const {
   if (everyone_) return {};
   if (!user)
-    return failed(Code::kUnavailable,
-                  "the server cannot find out which user made this connection; use keys or tokens, "
-                  "or set its allowed_users to \"*\"");
+    return failed(
+        Code::kUnavailable,
+        "the server cannot find out which user made this connection, as for one from "
+        "outside its user namespace; use keys or tokens, or set its allowed_users to \"*\"");
   if (*user == 0 || *user == geteuid() || std::ranges::count(further_, *user) > 0) return {};
   return failed(Code::kDenied,
                 fmt::format("this server belongs to another user; to admit you, its owner can add "

@@ -105,6 +105,14 @@ class Servers(TwoUsers):
             self.assert_refused(PERSON + 2, "agent", "run", "--id", "eve")
             self.assertEqual(self.out("state", "get", "plan"), "north")
 
+    def test_users_outside_a_user_namespace_do_not_count_as_one(self) -> None:
+        server = self.start("--user", "--map-root-user", program.PROGRAM, "serve", "--json",
+                            "--memory", "--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0",
+                            "--allowed-users", "65534", program="unshare")
+        port = int(server.wait_for("ready")["http"].rpartition(":")[2])
+        self.assertIn("outside its user namespace", http_response(port, "/v1/list", PERSON))
+        self.assertIn("200 OK", http_response(port, "/v1/whoami", 0))
+
     def test_everyone_can_be_allowed(self) -> None:
         self.serve("--memory", config='[coordinator]\nallowed_users = ["*"]\n')
         self.assert_served(PERSON)
