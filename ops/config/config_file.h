@@ -46,6 +46,8 @@ using ConfigDocument = std::vector<ConfigSection>;
 [[nodiscard]] std::string default_config_path();
 // $XDG_DATA_HOME/waggle/coordinator; empty when neither it nor HOME is set.
 [[nodiscard]] std::string default_data_directory();
+// $XDG_STATE_HOME/waggle; empty when neither it nor HOME is set.
+[[nodiscard]] std::string user_state_directory();
 // Makes the directories above the default data directory, only for this user to read. Above any
 // other `directory` a missing parent may be a disk that isn't mounted: nothing is made.
 [[nodiscard]] Status make_default_parents(const std::string& directory);

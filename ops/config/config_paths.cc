@@ -39,6 +39,10 @@ std::string default_data_directory() {
   return below("XDG_DATA_HOME", ".local/share", "waggle/coordinator");
 }
 
+std::string user_state_directory() {
+  return below("XDG_STATE_HOME", ".local/state", "waggle");
+}
+
 Status make_default_parents(const std::string& directory) {
   if (directory != default_data_directory()) return {};
   for (std::size_t slash = directory.find('/', 1); slash != std::string::npos;

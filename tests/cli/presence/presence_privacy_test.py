@@ -117,6 +117,15 @@ class EntitiesOfAgents(PresenceCase):
 class FailedPrivacy(PresenceCase):
     BLUR = {"precision": 100}
 
+    def test_a_command_that_was_not_delivered_keeps_the_next_one_from_publishing(self):
+        self.serve("--memory").end()
+        move = ("presence", "set", "ada", "--space", "town", "--at", "12,34")
+        self.expect(5, *move, "--privacy", '{"precision":100}', "--timeout", "100ms")
+        self.serve("--memory", listen=self.endpoint)
+        self.assertIn("privacy", self.expect(1, *move).stderr)
+        self.out(*move, "--privacy", '{"precision":100}')
+        self.out(*move)
+
     def test_updates_queued_behind_any_failure_are_refused_until_privacy_is_set(self):
         ada, bob = self.swarm("ada", "bob")
         nowhere = {"effect": "deny", "during": {"weekdays": "sun", "time_zone": "Mars/Base"}}
