@@ -75,7 +75,7 @@ CLI::Option* add_parameter(CLI::App& app, const Parameter& parameter) {
   const std::string name(parameter.cli_name());
   std::string help(parameter.help);
   if (parameter.type == ParameterType::kWrites)
-    help += R"(; objects and lists are JSON, all else is text, so write a number as '{"n":42}')";
+    help += "; objects and lists are JSON, and all else is text unless it replaces JSON";
   if (parameter.type == ParameterType::kFlag) return app.add_flag(name)->description(help);
   const bool positional = !name.starts_with('-');
   if (takes_many_words(parameter) && !positional) help += " (repeatable)";

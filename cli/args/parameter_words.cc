@@ -72,7 +72,7 @@ Result<Json> pair_words(ParameterType type, const std::vector<std::string>& word
     const std::string text = word.substr(equals + 1);
     const Json parsed = parse_json(text).value_or(text);
     if (type == ParameterType::kWrites) {
-      // Only objects and lists are stored as JSON; 7 and true stay text.
+      // 7 and true stay text, unless they replace JSON: see ops/input/json_typing.h.
       const bool structured = parsed.object() != nullptr || parsed.array() != nullptr;
       out.push(Json::object({{"key", name}, {"value", structured ? parsed : Json(text)}}));
     } else if (out.find(name) != nullptr) {

@@ -12,9 +12,11 @@
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "cli/args/operation_request.h"
+#include "cli/commands/pending_privacy.h"
 #include "cli/process/output.h"
 #include "cli/process/value_files.h"
 #include "features/presence/blocking.h"
+#include "ops/input/json_typing.h"
 #include "ops/input/op_fields.h"
 #include "ops/json/record_json.h"
 #include "protocol/calls/claims.h"
@@ -215,42 +217,42 @@ Result<Register> send_value(ClientExecutor& executor, const Key& key, ValueSourc
   return executor.client().store_value(key, counted, executor.options().timeout_millis);
 }
 
-// A command's value is only bytes. Without --type, JSON that replaces JSON stays JSON.
-Status keep_json_type(ClientExecutor& executor, Request& put, std::optional<ValueSource>& large) {
-  Arguments arguments = put.arguments;
-  const std::string_view name = put.operation->name;
-  if ((name != "put" && name != "setfield") || arguments.has("type")) return {};
-  const std::string text = arguments.text("value");
-  const std::size_t start = text.find_first_not_of(" \t\r\n");
-  const bool is_document = start != std::string::npos && (text[start] == '{' || text[start] == '[');
-  const Result<Json> parsed = parse_json_document(text);
-  if (large ? large->content != ContentType::kText : !parsed && !is_document) return {};
+// The type of what the call replaces at the key: "sealed" if it may not be read, and empty if the
+// key is absent.
+Result<std::string> read_replaced_type(ClientExecutor& executor, const std::string& key,
+                                       const Arguments& arguments) {
+  const Result<QueryResult> read = executor.query(GetQuery{{Key(key)}, {}});
+  if (read)
+    return replaced_type(record_json(read->changes.at(0), arguments.texts("field")), arguments);
+  if (read.error().code == Code::kNotFound) return "";
+  if (read.error().code == Code::kDenied) return "sealed";
+  return std::unexpected(read.error());
+}
 
-  const Result<QueryResult> read = executor.query(GetQuery{{Key(arguments.text("key"))}, {}});
-  if (!read && read.error().code == Code::kNotFound) return {};
-  if (!read && read.error().code != Code::kDenied) return to_status(read);
-  Json held = read ? record_json(read->changes.at(0), arguments.texts("field")) : Json();
-  if (arguments.has("field"))
-    if (const Json* fields = held.find("fields"); fields != nullptr && !fields->array()->empty())
-      held = fields->array()->back();
-  const std::string type = read ? Arguments(std::move(held)).text("type") : "sealed";
-  if (type == "sealed" && is_document && parsed)
-    return wrong("the key cannot be read to see if it holds JSON; give --type json or --type text");
-  if (type != "json") return {};
+// See ops/input/json_typing.h.
+Status keep_json_type(ClientExecutor& executor, Request& call, std::optional<ValueSource>& large) {
+  Arguments arguments = call.arguments;
   if (large) {
-    large->content = ContentType::kJson;
-    return {};
+    if (!is_untyped_put(*call.operation, arguments) || large->content != ContentType::kText)
+      return {};
+    const auto type = read_replaced_type(executor, arguments.text("key"), arguments);
+    if (type == "json") large->content = ContentType::kJson;
+    return to_status(type);
   }
-  if (!parsed)
-    return wrong(
-        fmt::format("the key holds JSON, and the value is not JSON: {}; to store it as "
-                    "text, give --type text",
-                    parsed.error().text));
-  arguments.set("type", "json");
-  arguments.set("value", *parsed);
-  Result<Request> typed = make_request(*put.operation, arguments.json());
+  for (const std::string& key : keys_to_type(*call.operation, arguments)) {
+    const Result<std::string> type = read_replaced_type(executor, key, arguments);
+    if (!type) return to_status(type);
+    const Json value = parse_json_document(arguments.text("value")).value_or(Json());
+    if (*type == "sealed" && (value.object() != nullptr || value.array() != nullptr))
+      return wrong(
+          "the key cannot be read to see if it holds JSON; give --type json or --type text");
+    if (Status typed = *type == "json" ? store_as_json(key, arguments) : Status(); !typed)
+      return typed;
+  }
+  if (arguments.json() == call.arguments.json()) return {};
+  Result<Request> typed = make_request(*call.operation, arguments.json(), call.agent);
   if (!typed) return to_status(typed);
-  put = *std::move(typed);
+  call = *std::move(typed);
   return {};
 }
 
@@ -328,6 +330,8 @@ int run_operation(const CommandLine& line, const Config& config) {
   if (request->command && holds_alternative<ClaimCommand>(*request->command))
     return run_claim(line, config, *request);
 
+  if (const Status allowed = begin_presence_call(*request, config); !allowed)
+    return fail(allowed.error(), line.json);
   const auto client = dial(config);
   if (!client) {
     Error error = request->refusal.value_or(client.error());
@@ -344,7 +348,9 @@ int run_operation(const CommandLine& line, const Config& config) {
   if (const Status sent = large ? upload_value(*request, *std::move(large), send) : Status(); !sent)
     return fail(sent.error(), line.json);
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
-  return run_connected(call, functions);
+  const int exit = run_connected(call, functions);
+  if (exit == kExitDone) end_presence_call(*request, config);
+  return exit;
 }
 
 }  // namespace waggle::cli

@@ -24,7 +24,7 @@ class CallSteps {
   // This step only adds advice. A null result skips it.
   [[nodiscard]] bool is_optional() const { return stage_ > Stage::kAction; }
   // A later call that started now would overtake this one's action.
-  [[nodiscard]] bool delays_later_calls() const { return stage_ == Stage::kProfile; }
+  [[nodiscard]] bool delays_later_calls() const { return stage_ < Stage::kAction; }
   // The age at which to give up this step. All ages count from the start of the tool call.
   [[nodiscard]] std::chrono::milliseconds time_limit() const { return time_limit_; }
 
@@ -37,11 +37,15 @@ class CallSteps {
   [[nodiscard]] Json finish(const AgentId& agent, Json::Array notices);
 
  private:
-  enum class Stage : std::uint8_t { kProfile, kAction, kInbox, kEvidence, kDone };
+  enum class Stage : std::uint8_t { kProfile, kReplacedValue, kAction, kInbox, kEvidence, kDone };
 
-  void accept_profile(Json result);
+  void accept_profile(const Json& result);
+  void accept_replaced_value(const Json& result);
+  // Ends the call if the coordinator is away, or else chooses the next step before the action.
+  void end_lookup(Json result);
 
   ToolCall call_;
+  std::vector<std::string> keys_to_type_;  // the last one is read next
   Stage stage_ = Stage::kAction;
   std::chrono::milliseconds time_limit_ = kCallTime;
   std::chrono::milliseconds duration_{0};  // until the action ended

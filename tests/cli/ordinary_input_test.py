@@ -37,6 +37,24 @@ class OrdinaryInput(program.Case):
     def value(self, key):
         return self.json("state", "get", key)["value"]
 
+    def test_a_pattern_with_a_final_slash_covers_its_keys(self):
+        self.out("state", "put", "plan/goal", "north")
+        self.assertEqual(len(self.json("state", "ls", "plan/")["records"]), 1)
+        self.expect(1, "state", "put", "route", "east", "--depends-on", "plan/=0")
+        self.out("claim", "take", "plan/")
+        self.expect(7, "state", "put", "plan/goal", "south")
+        self.ada.ask(op="offer", key="sensors/wind", value=4)
+        self.out("sync", "sensors/")
+        self.assertEqual(self.json("state", "get", "sensors/wind")["value"], 4)
+
+    def test_a_written_number_stays_json_only_where_it_replaces_json(self):
+        self.out("state", "put", "pages", "1", "--type", "json")
+        self.out("task", "add", "count", "--id", "job")
+        self.out("task", "run", "--", program.PROGRAM, "task", "done", "job",
+                 "--write", "pages=42", "--write", "code=7")
+        self.assertEqual([self.json("state", "get", key)["value"] for key in ("code", "pages")],
+                         ["7", 42])
+
     def test_null_omits_an_option_but_stays_a_value(self):
         self.do("put", key="a", value=None, ttl=None, metadata=None, glob=None)
         self.assertIsNone(self.value("a"))

@@ -316,7 +316,7 @@ class McpTest(McpCase):
         self.assertIn("'src' is claimed by bob", warning("src/limit.ts"))
         self.assertIn('"path"', warning("lib/free.ts"))
         self.assertIn('"path"', warning("api/**"))
-        self.assertIn("'spec/*'", warning("spec/"))
+        self.assertIn('"path"', warning("spec/"))
         self.assertIsNone(warning("plan/*"))
 
     def test_a_union_that_arrives_as_a_string_is_parsed_or_reported(self):
@@ -597,6 +597,15 @@ class McpTest(McpCase):
         self.out("claim", "release", "k", "--token", token)
         self.out("claim", "take", "k", "--wait", "30s")
         self.assertEqual(self.request("ping"), {})
+
+    def test_a_string_that_is_json_stays_json_only_where_it_replaces_json(self):
+        self.out("state", "put", "json", "1", "--type", "json")
+        for key in "json", "text":
+            self.call("state_write", action="put", key=key, value="[42]")
+        self.assertEqual(self.call("state_write", action="put", key="json", value="[4")["code"],
+                         "rejected")
+        self.assertEqual([one["value"] for one in self.json("state", "ls")["records"]],
+                         [[42], "[42]"])
 
     def test_a_lost_claim_is_noticed_and_others_end_with_the_input(self):
         self.call("claim", action="claim", pattern="kept")
