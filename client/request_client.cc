@@ -12,7 +12,7 @@
 
 namespace waggle {
 
-Hello RequestClient::Parts::hello(const AgentId& acts_for) {
+Hello RequestClient::Parts::hello(const AgentId& acts_for, Writes writes) {
   Hello hello;
   hello.swarm = swarm;
   hello.agent =
@@ -22,8 +22,10 @@ Hello RequestClient::Parts::hello(const AgentId& acts_for) {
   else if (!is_reserved_agent(acts_for))
     hello.acts_for = acts_for;
   hello.role = Role::kClient;
-  hello.user = local_user();
-  hello.device = local_device();
+  if (writes == Writes::kOwn) {
+    hello.user = local_user();
+    hello.device = local_device();
+  }
   hello.incarnations = {incarnation};
   return hello;
 }
@@ -33,13 +35,14 @@ Result<std::unique_ptr<RequestClient>> RequestClient::dial(
     const LinkKeysPtr& keys, const AgentId& acts_for, TransferOptions transfers) {
   Result<std::unique_ptr<MessagePort>> port = dial_port(coordinator, keys);
   if (!port) return std::unexpected(std::move(port.error()));
-  return over(std::move(*port), swarm, timeout_millis, acts_for, std::move(transfers));
+  return join(std::move(*port), swarm, timeout_millis, acts_for, std::move(transfers),
+              Writes::kOwn);
 }
 
 Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<LocalPort> port,
                                                            const SwarmId& swarm,
                                                            std::int64_t timeout_millis) {
-  return over(port_over(std::move(port)), swarm, timeout_millis);
+  return join(port_over(std::move(port)), swarm, timeout_millis, {}, {}, Writes::kOwn);
 }
 
 Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<MessagePort> port,
@@ -47,9 +50,16 @@ Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<Messa
                                                            std::int64_t timeout_millis,
                                                            const AgentId& acts_for,
                                                            TransferOptions transfers) {
+  return join(std::move(port), swarm, timeout_millis, acts_for, std::move(transfers),
+              Writes::kOfRemoteCaller);
+}
+
+Result<std::unique_ptr<RequestClient>> RequestClient::join(
+    std::unique_ptr<MessagePort> port, const SwarmId& swarm, std::int64_t timeout_millis,
+    const AgentId& acts_for, TransferOptions transfers, Writes writes) {
   if (Status shape = check_swarm_id(swarm.value()); !shape)
     return std::unexpected(std::move(shape.error()));
-  auto parts = std::make_unique<Parts>(std::move(port), swarm, acts_for);
+  auto parts = std::make_unique<Parts>(std::move(port), swarm, acts_for, writes);
   parts->talk.follow_transfers(std::move(transfers), Millis{timeout_millis});
   const Instant began = monotonic_now();
   if (Status joined = parts->talk.join(Conversation::in(timeout_millis)); !joined)

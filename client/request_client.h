@@ -63,7 +63,7 @@ class RequestClient {
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> over(std::unique_ptr<LocalPort> port,
                                                                    const SwarmId& swarm,
                                                                    std::int64_t timeout_millis);
-  // Over any port; for tests that lose messages.
+  // Over any port, on behalf of a remote caller.
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> over(
       std::unique_ptr<MessagePort> port, const SwarmId& swarm, std::int64_t timeout_millis,
       const AgentId& acts_for = {}, TransferOptions transfers = {});
@@ -181,6 +181,11 @@ class RequestClient {
  private:
   struct Parts;
   struct DeltaPull;
+  // The log names this process's user and device only for its own writes.
+  enum class Writes : std::uint8_t { kOwn, kOfRemoteCaller };
+  [[nodiscard]] static Result<std::unique_ptr<RequestClient>> join(
+      std::unique_ptr<MessagePort> port, const SwarmId& swarm, std::int64_t timeout_millis,
+      const AgentId& acts_for, TransferOptions transfers, Writes writes);
   explicit RequestClient(std::unique_ptr<Parts> parts);
   [[nodiscard]] Result<Delta> pull_delta(DeltaPull& pull, const Cursor& since, Revision base);
   // Returns the final outcomes of the first entries; perhaps of none.

@@ -26,11 +26,12 @@ struct RequestClient::Parts {
   // A write sent with less time than this would most likely end with an unknown outcome.
   static constexpr std::int64_t kQuestionMillisMin = 500;
 
-  Parts(std::unique_ptr<MessagePort> port, SwarmId the_swarm, const AgentId& acts_for)
+  Parts(std::unique_ptr<MessagePort> port, SwarmId the_swarm, const AgentId& acts_for,
+        Writes writes)
       : swarm(std::move(the_swarm)),
         random(random_seed()),
         incarnation(random.id<Incarnation>()),
-        talk(std::move(port), hello(acts_for)) {}
+        talk(std::move(port), hello(acts_for, writes)) {}
 
   SwarmId swarm;
   Prng random;
@@ -100,7 +101,7 @@ struct RequestClient::Parts {
                                        const std::optional<Cursor>& seen);
   // Signs the mutations.
   [[nodiscard]] Submit submit(std::vector<Mutation> mutations) const;
-  [[nodiscard]] Hello hello(const AgentId& acts_for);
+  [[nodiscard]] Hello hello(const AgentId& acts_for, Writes writes);
   // Returns nothing if the coordinator has other bytes for this upload than the source has.
   [[nodiscard]] Result<std::optional<Stub>> upload(const Key& key, ValueSource& chunks,
                                                    std::uint64_t attempt,

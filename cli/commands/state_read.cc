@@ -147,7 +147,7 @@ int print_keys(const Invocation& call) {
       if (long_list) {
         const Record& record = *change.record;
         rows.push_back({printable(change.key.value()), std::to_string(record.version.value()),
-                        std::string(type_word(*record.value)), writer_word(record.writer.agent),
+                        std::string(type_word(*record.value)), writer_word(shown_writer(record)),
                         preview(*record.value, kListPreviewBytes)});
       } else {
         keys += printable(change.key.value()) + '\n';

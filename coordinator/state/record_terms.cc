@@ -55,9 +55,9 @@ AgentId quota_owner(const Record& record) {
   if (record.writer.agent.value() != kCoordinatorName) return owner_name(record.writer.agent);
   // Settlements (which have a sequence number) and merges (which have none) also carry the user's
   // metadata, so the entry that the coordinator sets on them takes precedence.
-  const char* const trusted = record.writer.seq ? "settled_by" : "merged_from";
+  const char* const trusted = record.writer.seq ? "settled_by" : kMergedFrom;
   for (const char* name :
-       {trusted, kOfferedBy, "merged_from", "proposed_by", "charged_to", "done_by"})
+       {trusted, kOfferedBy, kMergedFrom, "proposed_by", "charged_to", "done_by"})
     if (const auto found = record.metadata.find(name); found != record.metadata.end())
       return owner_name(AgentId(found->second));
   return record.writer.agent;

@@ -137,7 +137,7 @@ class VersionFinder {
           continue;
         }
         // The author builds on what it patched, or wrote before a merge, which is not a version.
-        const auto merged = (*own)->metadata.find("merged_from");
+        const auto merged = (*own)->metadata.find(kMergedFrom);
         if (author.wrote((*own)->writer) ||
             (merged != (*own)->metadata.end() && merged->second == author.agent.value()))
           return RecordPtr();

@@ -34,7 +34,7 @@ std::string refusal_message(const Outcome& outcome) {
     text = fmt::format("conflict ({}): {}", to_text(outcome.conflict), text);
   if (outcome.conflict == ConflictKind::kVersionMismatch && outcome.committed &&
       outcome.committed->live())
-    text += fmt::format(" (written by {})", writer_word(outcome.committed->writer.agent));
+    text += fmt::format(" (written by {})", writer_word(shown_writer(*outcome.committed)));
   return text;
 }
 

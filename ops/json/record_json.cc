@@ -24,7 +24,7 @@ void add_record(auto& out, const Record& record) {
   if (record.ephemeral) out.set("ephemeral", true);
   out.set("version", record.version.value());
   add_value(out, *record.value);
-  out.set("writer", shown_name(record.writer.agent));
+  out.set("writer", shown_name(shown_writer(record)));
   if (record.commit_wall_millis != 0) out.set("committed_at", wall_text(record.commit_wall_millis));
   if (record.metadata.empty()) return;
   Json metadata{Json::Object{}};
@@ -67,7 +67,7 @@ Json::Array fields_json(const Record& record, const std::vector<std::string>& pa
   if (const std::optional<Register> part = document_part(*record.value, path)) {
     Json& field = fields.emplace_back().set("name", path.back());
     add_value(field, Value(*part));
-    field.set("writer", shown_name(record.writer.agent));
+    field.set("writer", shown_name(shown_writer(record)));
   }
   return fields;
 }

@@ -91,6 +91,13 @@ std::optional<Register> register_of(const Record* record) {
   return value != nullptr ? std::optional(*value) : std::nullopt;
 }
 
+AgentId shown_writer(const Record& record) {
+  // A round's commit has a sequence number, and may have its application's metadata.
+  const bool may_be_merged = record.writer.agent.value() == kCoordinatorName && !record.writer.seq;
+  const auto author = may_be_merged ? record.metadata.find(kMergedFrom) : record.metadata.end();
+  return author != record.metadata.end() ? AgentId(author->second) : record.writer.agent;
+}
+
 std::string metadata_text(const Metadata& metadata, const char* name) {
   const auto found = metadata.find(name);
   return found == metadata.end() ? std::string() : found->second;

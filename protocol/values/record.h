@@ -23,6 +23,8 @@ namespace waggle {
 using Metadata = std::map<std::string, std::string>;
 // The metadata entry that names the agent whose offer a round has committed.
 inline constexpr const char* kOfferedBy = "offered_by";
+// The one that names the agent whose write was merged.
+inline constexpr const char* kMergedFrom = "merged_from";
 using Signature = std::array<std::uint8_t, 64>;  // protocol/writes/signature.h
 
 // Of a commit that a rule chose between the register that stood and others: who wrote that one
@@ -128,6 +130,10 @@ struct Change {
 
 // Empty if there is no such entry.
 [[nodiscard]] std::string metadata_text(const Metadata& metadata, const char* name);
+
+// The agent to show as the record's writer. A merged record is stored as the coordinator's, so that
+// it does not count as seen by the agent whose write it took in.
+[[nodiscard]] AgentId shown_writer(const Record& record);
 
 // The metadata entry of a tombstone that a time to live has left.
 inline constexpr const char* kExpiredAfter = "expired_after_ms";

@@ -312,8 +312,10 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
 
   AgentOptions core;
   core.seed = random_seed();
-  core.user = local_user();
-  core.device = local_device();
+  if (!parts->in_server) {  // there, they are not those of the application
+    core.user = local_user();
+    core.device = local_device();
+  }
   core.swarm = options.swarm;
   core.agent = options.agent;
   core.role = options.role;

@@ -76,6 +76,9 @@ class Examination(program.Case):
 
     def check(self, archive: pathlib.Path) -> None:
         expected = read_expected(archive)
+        for record in expected.get("store: after these writes", []):
+            if record["key"] == "doc/plan":  # the releases up to 0.6.0 hid a merged write's author
+                record["writer"] = "scout"
         for name, answer in self.examine(archive, expected).items():
             with self.subTest(name):
                 self.assertEqual(shaped_like(answer, expected[name]), expected[name])

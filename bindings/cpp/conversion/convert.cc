@@ -154,7 +154,7 @@ StateItem to_item(const Key& key, const Record* record) {
   item.key = key.value();
   if (record == nullptr) return item;
   item.version = record->version.value();
-  item.writer = shown_name(record->writer.agent);
+  item.writer = shown_name(shown_writer(*record));
   item.commit_millis = record->commit_wall_millis;
   item.metadata = record->metadata;
   if (record->receipt != ChainHash{}) item.receipt = to_hex(record->receipt);
