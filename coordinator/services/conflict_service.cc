@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/overload.h"
 #include "coordinator/limits.h"
 #include "coordinator/state/record_terms.h"
 #include "protocol/sessions/actor.h"
@@ -18,7 +19,9 @@
 #include "protocol/writes/request_metadata.h"
 #include "protocol/writes/shape.h"
 #include "protocol/writes/time_to_live.h"
+#include "resolver/apply.h"
 #include "resolver/receipt.h"
+#include "resolver/three_way.h"
 
 namespace waggle::coord {
 namespace {
@@ -38,6 +41,23 @@ std::string exhausted_limit(const ConflictInbox& inbox, const Key& key) {
   return fmt::format("{} has {} values of {} bytes; the limits are {} and {} bytes",
                      conflict_name(parked->id), parked->sides.size(), value_bytes(*parked),
                      limits::kConflictSides, limits::kConflictBytes);
+}
+
+// A side's value with a later write of its author, which turned the key from `before` to `after`.
+std::optional<Register> with_later_write(const std::optional<Register>& side, const Entry& entry,
+                                         const Author& author, const Record* before,
+                                         const Record* after, const MergeRule& rule) {
+  if (const auto edited = side ? edit_document(entry.op, *side, author) : std::nullopt) {
+    if (edited->kind == Verdict::Kind::kNothing) return side;
+    if (edited->value) return std::get<Register>(*edited->value);
+  }
+  const Register* const from = register_in(before);
+  const Register* const to = register_in(after);
+  if (to == nullptr && !std::holds_alternative<DeleteOp>(entry.op)) return side;  // a CRDT
+  // A put that was made from the committed value has changed only what differs from that.
+  if (side && from != nullptr && to != nullptr && *from != *to)
+    if (std::optional<Register> both = apply_change(*side, *from, *to, rule)) return both;
+  return register_of(after);
 }
 
 }  // namespace
@@ -111,6 +131,34 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
       entry.key.value(), actor_name(current.writer.agent).value(), current.version.value(),
       conflict_name(parked->id));
   return outcome;
+}
+
+void ConflictService::add_to_own_side(const Entry& entry, const Author& author,
+                                      const Record* before) {
+  const ParkedConflict* const parked = inbox_.of_key(entry.key);
+  if (parked == nullptr) return;
+  // Side A and the sides of offers have no mutation.
+  const auto is_own = [&](const ConflictSide& side) {
+    return side.incarnation && side.agent == author.agent;
+  };
+  const auto own = std::ranges::find_last_if(parked->sides, is_own);
+  if (own.empty()) return;
+  ConflictSide side = own.front();
+  side.value = with_later_write(side.value, entry, author, before, ledger_.find(entry.key).get(),
+                                step_.policy(entry.key.value()).merging);
+  if (is_one_of<PutOp, DeleteOp>(entry.op)) {
+    side.metadata.clear();
+    side.removes_ttl = false;
+  }
+  for (const auto& [name, text] : entry.metadata) side.metadata.insert_or_assign(name, text);
+  if (side == own.front()) return;
+  side.hlc = author.hlc;  // changes state_of()
+  ParkedConflict update;
+  update.key = entry.key;
+  update.sides = {std::move(side)};
+  update.ancestor = parked->ancestor;
+  drop_values(parked);
+  (void)replace_side(update, is_own);
 }
 
 Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, const Author& author,

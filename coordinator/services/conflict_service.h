@@ -31,6 +31,9 @@ class ConflictService final : public SwarmService {
   }
   [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
                                    const Record& current, const Record* ancestor, bool is_partial);
+  // Adds a successful write to the side that its author has parked, so that taking that side does
+  // not undo it. `before` is the key's record before the write.
+  void add_to_own_side(const Entry& entry, const Author& author, const Record* before);
   [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author,
                                const Attempt& attempt);
   void answer(const ConflictsQuery& query, const SwarmState::Shown& visible,

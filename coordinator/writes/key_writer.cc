@@ -160,8 +160,14 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
           ? ledger_.check_room(0).value_or(ledger_.unchanged())
           : commit(resolved, {Origin::kSubmit, mutation.fence, payer_of(session)}, author);
   if (outcome.code != Code::kCommitted || jobs_.must_wait()) return outcome;
-  for (const Entry* entry : unchanged)
+  for (const Entry* entry : unchanged) {
     keep_stamp(mutation, *entry, author_of(mutation, *entry, author));
+    if (!objects_.resolves(entry->key))
+      conflicts_.add_to_own_side(*entry, author, ledger_.find(entry->key).get());
+  }
+  for (const ResolvedEntry& item : resolved)
+    if (!objects_.resolves(item.entry->key))
+      conflicts_.add_to_own_side(*item.entry, author, item.current.get());
   return outcome;
 }
 
@@ -530,8 +536,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     // Nobody has seen the merged value, so it must not count as the author's own write.
     record->writer = step_.system_writer();
     record->hlc = std::max(author.hlc, item.current->hlc);
-    add_metadata(record->metadata, "merged_from", author.agent.value());
-    add_metadata(record->metadata, "merged_with", shown_name(item.current->writer.agent));
+    add_metadata(record->metadata, kMergedFrom, author.agent.value());
+    add_metadata(record->metadata, "merged_with", shown_name(shown_writer(*item.current)));
   }
   note_other_writers(item.current.get(), item.verdict, author, *record);
   // Another writer's deletion may have been compacted.

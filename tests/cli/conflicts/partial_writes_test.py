@@ -63,6 +63,35 @@ class OfflinePatches(WritesCase):
                                  ("conflict", True, change))
                 self.out("receipt", "verify", key)
 
+    def test_taking_a_side_keeps_what_its_writer_changed_later(self):
+        self.put("manual", {"count": 10, "status": "open", "note": ""})
+        self.connect()
+        self.offline(patch("manual", {"count": 9}), patch("manual", {"status": "done"}))
+        self.edit("manual", {"count": 7})
+        self.assertEqual([one["code"] for one in self.connect()], ["parked", "committed"])
+        edited = {**self.value("manual"), "note": "checked"}
+        self.run_robot("--drain", "1m", calls=[{"op": "get", "key": "manual"},
+                                               {"op": "put", "key": "manual", "value": edited}])
+        conflict = self.json("conflict", "show", "C1")
+        self.out("conflict", "resolve", "C1", "--take", "B", "--if-state", conflict["state"],
+                 "--if-version", conflict["current_version"])
+        self.assertEqual(self.value("manual"), {"count": 9, "status": "done", "note": "checked"})
+
+    def test_a_later_put_replaces_the_value_and_the_time_to_live_of_its_writers_side(self):
+        self.put("manual", 0)
+        self.connect()
+        self.offline({"op": "put", "key": "manual", "value": 1, "ttl": "1h"})
+        self.put("manual", 2)
+        self.connect()
+        self.run_robot("--drain", "1m", calls=[{"op": "get", "key": "manual"},
+                                               {"op": "put", "key": "manual", "value": 2}])
+        version = self.put("manual", 3)
+        self.out("conflict", "resolve", "C1", "--take", "B", "--if-version", version,
+                 "--if-state", self.json("conflict", "show", "C1")["state"])
+        record = self.json("state", "get", "manual")
+        self.assertEqual((record["value"], sorted(record["metadata"])),
+                         (2, ["settled", "settled_by"]))
+
     def test_a_later_patch_wins_under_lww_and_keeps_other_changes(self):
         self.put("lww", {"speed": 1})
         self.connect()
@@ -70,6 +99,7 @@ class OfflinePatches(WritesCase):
         self.offline(patch("lww", {"speed": 2}))
         self.assertTrue(self.connect()[0]["ok"])
         self.assertEqual(self.value("lww"), {"speed": 2, "by": "operator"})
+        self.assertEqual(self.json("state", "get", "lww")["writer"], "robot")
         self.assertEqual({one["result"] for one in
                           self.json("receipt", "verify", "lww")["receipts"]}, {"holds"})
 
