@@ -243,6 +243,10 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);
   if (path == "/v1/events") return serve_events(connection.request(), caller, target.query);
+  if (path == "/v1/requests")
+    return connection.request().method == "DELETE"
+               ? abandon_request(caller, connection.request().header("idempotency-key"), responses_)
+               : wrong_method("DELETE");
   if (path == "/v1/outbox") return serve_outbox(connection.request(), caller, target.query);
   if (path.starts_with(kApiPrefix))
     if (const Operation* operation = find_operation(path.substr(kApiPrefix.size())))

@@ -24,6 +24,18 @@ await scenario("a client's write applies once, also if a kill loses its answer",
   );
 });
 
+await scenario("a client's abandoned write does not replace its later one", async (swarm) => {
+  const client = swarm.client();
+  const [delayed, giveUp] = [swarm.delay("put"), new AbortController()];
+  const first = client.put("valve", "open", { signal: giveUp.signal });
+  const deliver = await delayed;
+  giveUp.abort();
+  await assert.rejects(first);
+  await client.put("valve", "closed");
+  await deliver();
+  assert.equal(await client.get("valve"), "closed");
+});
+
 await scenario("an agent's write is retried, and never applies twice", async (swarm) => {
   const ada = await swarm.agent();
   const { id } = ada;

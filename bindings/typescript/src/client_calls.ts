@@ -11,17 +11,17 @@ import {
   WAITING,
   writeName,
 } from "./calls.js";
-import { abortable, ignore, pause, Scope } from "./cancellation.js";
+import { abortable, ignore, pause, Scope, type Signal } from "./cancellation.js";
 import { ClientQueue } from "./client_queue.js";
 import type { Connection } from "./connection.js";
-import { isTemporary, Rejected, Unavailable } from "./errors.js";
+import { isTemporary, Rejected, Timeout, Unavailable } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import { type JsonObject, toJson } from "./json.js";
 import { POLL_INTERVAL } from "./long_requests.js";
 import type { Quota } from "./page_end.js";
 import { retry, type RetryPolicy, unknownOutcome } from "./retry.js";
-import type { Request } from "./transport.js";
+import type { Request, Transport } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 
 // Node's fetch() gives up on a response after five minutes.
@@ -50,6 +50,8 @@ export class ClientCalls implements Calls {
   private readonly queue = new ClientQueue();
   /** The names of the running writes that are safe to send again. */
   private readonly repeatable = new Map<Request, string>();
+  /** The idempotency keys of writes that were sent and given up, and so may still arrive. */
+  private readonly givenUp = new Set<string>();
   unreachable = false; // the last call gave up
 
   constructor(private readonly connection: Connection) {}
@@ -145,8 +147,17 @@ export class ClientCalls implements Calls {
         isResult(error, allowed) || (name === "sync" && error.message.includes("not run again")),
     };
     const scope = new Scope(closed, signal);
+    // Waits and rounds take long, and are not ordered with later calls.
+    const isOrderedWrite = !reads && allowed === 0 && name !== "sync";
+    let mayArrive = false;
     const attempt = (limit: AbortSignal) =>
-      servers.use((server, stop) => server.exchange(request, stop), limit);
+      servers.use(async (server, stop) => {
+        if (isOrderedWrite && this.givenUp.size > 0) await this.abandonGivenUp(server, stop);
+        return server.exchange(request, stop).catch((error) => {
+          mayArrive ||= error instanceof Timeout || stop.aborted;
+          throw error;
+        });
+      }, limit);
     if (policy.repeat === "deduplicated" && allowed === 0 && !ACQUIRING.has(name))
       this.repeatable.set(request, writeName(name, body));
     try {
@@ -154,12 +165,26 @@ export class ClientCalls implements Calls {
       this.unreachable = false;
       return reply;
     } catch (error) {
+      if (isOrderedWrite && mayArrive) this.givenUp.add(idempotencyKey!);
       this.unreachable = isTemporary(error) && !policy.isResult(error);
       if (reads || !closed.aborted || error !== closed.reason) throw error;
       throw unknownOutcome("closed before the answer came");
     } finally {
       this.repeatable.delete(request);
       scope.detach();
+    }
+  }
+
+  /** Keeps those writes from replacing a later one. */
+  private async abandonGivenUp(server: Transport, signal: Signal): Promise<void> {
+    for (const idempotencyKey of this.givenUp) {
+      const request: Request = { method: "DELETE", path: "requests", idempotencyKey };
+      await server.exchange(request, signal).catch((error) => {
+        if (!isTemporary(error) && !signal.aborted) this.givenUp.delete(idempotencyKey);
+        if (!(error instanceof Timeout)) throw error;
+        throw new Unavailable(`not sent, as an earlier write may still arrive: ${error.message}`);
+      });
+      this.givenUp.delete(idempotencyKey);
     }
   }
 }

@@ -296,6 +296,11 @@ void add_other_paths(Json& paths) {
       object_with("schema", object_with("type", "string")).set("example", "upload-1 0\n{\"key\":");
   paths.set("/v1/parts",
             object_with("post", with_body(part, bytes, true, "application/octet-stream")));
+  paths.set("/v1/requests",
+            object_with("delete", describe_method("request_abandon",
+                                                  "Keep an unanswered request from running later",
+                                                  shared_parameters({"swarm", "idempotencyKey"}),
+                                                  named_schema("RequestAbandoned"))));
   const Operation& events = events_operation();
   const Json::Array names = shared_parameters({"metricNames"});
   add("/v1/events", describe_method(events.name, events.summary,

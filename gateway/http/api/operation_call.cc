@@ -126,4 +126,31 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   return response;
 }
 
+Response abandon_request(const Caller& caller, const std::string& key, ResponseCache& cache) {
+  if (const Status valid = check_length("Idempotency-Key", key, kIdempotencyKeyBytes); !valid)
+    return error_response(valid.error());
+  const ChainHash scope = hash_of({principal(caller.who).value(), caller.options.swarm, key});
+  StableWriter writer = journal_writer(hex_prefix(scope, 8), hex_prefix(scope, 16));
+  auto port = caller.open_port();
+  if (!port) return error_response(port.error());
+  const auto client = RequestClient::over(with_stable_writer(*std::move(port), writer),
+                                          caller.swarm(), caller.options.timeout_millis);
+  if (!client) return error_response(client.error());
+  if (const auto reserved = cache.reserve(scope, ResponseCache::kAbandoned, monotonic_now());
+      !reserved)
+    return reserved.error().status == kKeyReusedStatus ? ok_response() : reserved.error();
+  Response response;
+  try {
+    ClientExecutor executor(**client, caller.options);
+    response = RequestJournal(executor, writer).use_up_key();
+  } catch (const std::exception& error) {  // the reservation must end
+    response = error_response({Code::kUnavailable, error.what()});
+  }
+  if (response.status == 200)
+    cache.store(scope, response, monotonic_now());
+  else
+    cache.release(scope);
+  return response;
+}
+
 }  // namespace waggle::gateway::http

@@ -17,5 +17,8 @@ inline constexpr std::size_t kIdempotencyKeyBytes = 255;
 [[nodiscard]] Response call_operation_once(const Caller& caller, const Operation& operation,
                                            Json arguments, const std::string& key,
                                            ResponseCache& cache);
+// After a success, the request with this key has either ended or will never run.
+[[nodiscard]] Response abandon_request(const Caller& caller, const std::string& key,
+                                       ResponseCache& cache);
 
 }  // namespace waggle::gateway::http

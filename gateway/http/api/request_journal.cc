@@ -126,6 +126,12 @@ Response RequestJournal::run_once(const Request& request, const std::function<Re
   return run_with_notes(request, run);
 }
 
+Response RequestJournal::use_up_key() {
+  Status done = load();
+  if (done && !key_reused_ && !last_note_) done = to_status(add_note(note_of(ok_response())));
+  return done ? ok_response() : not_started(done.error());
+}
+
 // A delta also reports how far each incarnation of its reader has written.
 Status RequestJournal::load() {
   RequestClient& client = executor_.client();

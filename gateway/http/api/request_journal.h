@@ -35,6 +35,8 @@ class RequestJournal {
 
   // Calls `run` unless an earlier attempt may have taken effect.
   [[nodiscard]] Response run_once(const Request& request, const std::function<Response()>& run);
+  // Uses up the key unless a request has, so that one which arrives later is refused.
+  [[nodiscard]] Response use_up_key();
 
  private:
   [[nodiscard]] Status load();

@@ -37,7 +37,7 @@ OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& r
   const auto [found, added] = entries_.try_emplace(key, Entry{request, stamp});
   if (added) return {};
   const Entry& entry = found->second;
-  if (entry.request != request)
+  if (entry.request != request && (entry.response || request != kAbandoned))
     return std::unexpected(
         error_response(422, "this Idempotency-Key was already used for a different request"));
   if (!entry.response)

@@ -23,6 +23,9 @@ class ResponseCache {
  public:
   static constexpr Millis kRetention{24 * 3'600'000};
 
+  // Stands for the request of an abandoned key. It is told if the real one is still running.
+  static constexpr ChainHash kAbandoned{};
+
   explicit ResponseCache(std::size_t bytes_max = 64 << 20) : bytes_max_(bytes_max) {}
 
   // Reserves the key, or returns the response for a key that is already taken. A reservation must

@@ -35,6 +35,9 @@ Probe: The result of a liveness or readiness probe
   live boolean: False if the process is stuck
   ready boolean: Whether the coordinator can serve
 
+RequestAbandoned: Confirms that a request has ended or will be refused
+  ok boolean: Always true
+
 PartAccepted: Confirms a part of an upload
   ok boolean: Always true
 

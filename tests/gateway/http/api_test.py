@@ -82,8 +82,9 @@ class Operations(HttpCase):
                 self.assertNotRegex(response.text, "unknown path|only a member can run")
         for path in paths.keys() - {f"/v1/{name}" for name in rows}:
             # The others need arguments. tests/cli/reply_variants_test.py, outbox_test.py,
-            # uploads_test.py and values_test.py call them.
-            if not path.startswith(("/v1/members", "/v1/outbox", "/v1/parts", "/v1/value")):
+            # retry_test.py, uploads_test.py and values_test.py call them.
+            if not path.startswith(("/v1/members", "/v1/outbox", "/v1/parts", "/v1/requests",
+                                    "/v1/value")):
                 self.assertEqual(self.fetch(path, method="HEAD").status, 200, path)
 
     def test_a_claim_excludes_other_requests_and_passes_to_a_waiter(self):

@@ -21,6 +21,18 @@ class Retry(HttpCase):
         response = self.fetch("/v1/" + operation, arguments, {"Idempotency-Key": key or operation})
         return response.status, response.text
 
+    def test_an_abandoned_request_is_refused_unless_it_has_run(self):
+        first = self.once("put", {"key": "valve", "value": "half"}, "ran")
+        for key in "ran", "late", "late":
+            self.call("/v1/requests", None, {"Idempotency-Key": key}, method="DELETE")
+        for _ in range(2):
+            self.assertEqual(self.once("put", {"key": "valve", "value": "open"}, "late")[0], 422)
+            self.assertEqual(self.once("put", {"key": "valve", "value": "half"}, "ran"), first)
+            self.crash()
+        self.call("/v1/requests", method="DELETE", status=400)
+        [entry] = self.do("log", key="valve")["operations"]
+        self.assertEqual((entry["writer"], entry["user"], entry["device"]), ("ada", "", ""))
+
     def test_every_kind_of_request_gets_its_first_response_and_changes_nothing(self):
         old = self.put("plan", "old")["revision"]
         for key in "plan", "job/1", "undone", "gone":
