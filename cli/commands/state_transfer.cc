@@ -64,6 +64,7 @@ Status export_pieces(const Invocation& call, const Stub& stub, Json& record, boo
   };
   if (const Result<ContentType> done = read(print_piece, {}); !done) return to_status(done);
   for (const char* name : {"type", "size", "hash", "stub"}) record.erase(name);
+  if (*content != ContentType::kSealed) record.erase("sealed_for");
   record.set("type", to_text(*content)).set("size", pieces.size).set("hash", to_hex(pieces.hash));
   return {};
 }
@@ -77,7 +78,7 @@ class ImportReader {
     while (true) {
       if (Status read = next_record(); !read || !record_) return read;
       Status added = record_->has("piece") ? import_large_value()
-                                           : add_import_entries(record_->json(), entries);
+                                           : add_import_entries(record_->json(), target_, entries);
       if (!added) return added;
     }
   }
@@ -144,7 +145,7 @@ class ImportReader {
     for (const char* name : {"type", "size", "hash"}) record_->erase(name);
     record_->set("value", "");
     std::vector<Entry> own;
-    if (Status added = add_import_entries(record_->json(), own); !added) return added;
+    if (Status added = add_import_entries(record_->json(), target_, own); !added) return added;
     own.front().op = PutOp{stored->content, stored->bytes};
     (void)call_.executor.query(GetQuery{});  // see run_import()
     const Result<Reply> reply = commit_overwrite(call_.executor, std::move(own.front()));
@@ -157,6 +158,7 @@ class ImportReader {
 
   const Invocation& call_;
   std::istream& input_;
+  const ImportTarget target_{call_.options.swarm, call_.arguments.flag("if_version")};
   std::string block_ = std::string(std::size_t{64} << 10, '\0');
   LineReader splitter_{kMaxImportLineBytes};
   std::deque<std::optional<std::string>> lines_;

@@ -217,7 +217,7 @@ Result<Json::Array> export_page(ClientExecutor& executor, const std::vector<Chan
       omitted.emplace(space != nullptr ? space->contents : "ephemeral keys");
       continue;
     }
-    Result<Json> record = export_json(change);
+    Result<Json> record = export_json(change, executor.options().swarm);
     if (!record) return std::unexpected(record.error());
     if (const auto found = absent->find(change.key); found != absent->end())
       record->set("absent", std::move(found->second));

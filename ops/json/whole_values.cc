@@ -25,8 +25,8 @@ namespace {
 // Leaves room for the request that carries the record to an import.
 constexpr std::size_t kExportNestingMax = kJsonNestingMax - 8;
 
-constexpr std::array<std::string_view, 7> kImportMembers = {
-    "key", "type", "value", "base64", "encoded", "metadata", "absent"};
+constexpr std::array<std::string_view, 8> kImportMembers = {
+    "key", "type", "value", "base64", "encoded", "metadata", "absent", "sealed_for"};
 // These say where a line of `state export` or `tail` came from.
 constexpr std::array<std::string_view, 6> kOriginMembers = {"version", "writer", "committed_at",
                                                             "event",   "source", "cursor"};
@@ -60,7 +60,31 @@ Result<Metadata> imported_metadata(const Json& record) {
   return metadata;
 }
 
-Status add_absent_keys(const Json& absent, const Key& main, std::vector<Entry>& entries) {
+Json sealed_for(std::string_view swarm, const Key& key) {
+  return Json::object({{"swarm", swarm}, {"key", key.value()}});
+}
+
+// A ciphertext opens only under the names that it was sealed for.
+Status check_sealed_for(const Json& record, std::string_view swarm, const Key& key) {
+  const Json* const place = record.find("sealed_for");
+  if (place == nullptr || *place == sealed_for(swarm, key)) return {};
+  return wrong(fmt::format(
+      "the value was sealed for {}, so it could never be opened as '{}' in swarm '{}'; give "
+      "--group-key to both the export and the import",
+      printable(place->dump(), 256), printable(key.value(), 128), swarm));
+}
+
+// A line without a version is a new key.
+Result<Expect> exported_version(const Json& record) {
+  std::uint64_t version = 0;
+  if (const Json* given = record.find("version");
+      given != nullptr && (!given->natural(version) || version > limits::kNumberMax))
+    return wrong_type("version", "a whole number", *given);
+  return ExpectVersion{Revision(version)};
+}
+
+Status add_absent_keys(const Json& absent, const Key& main, const Expect& expect,
+                       std::vector<Entry>& entries) {
   if (absent.array() == nullptr) return wrong_type("absent", "a list of keys", absent);
   const std::vector<Key> parts = object_keys(main);
   for (const Json& name : *absent.array()) {
@@ -68,7 +92,7 @@ Status add_absent_keys(const Json& absent, const Key& main, std::vector<Entry>& 
     if (parts.front() != main ||
         std::ranges::find(parts.begin() + 1, parts.end(), key) == parts.end())
       return wrong(R"("absent" may list only other keys of the same tree node)");
-    entries.push_back({key, {}, DeleteOp{}, {}});
+    entries.push_back({key, expect, DeleteOp{}, {}});
   }
   return {};
 }
@@ -164,7 +188,7 @@ Result<Reply> commit_overwrite(ClientExecutor& executor, Entry entry) {
   return executor.commit({std::move(entry)}, subject);
 }
 
-Result<Json> export_json(const Change& change) {
+Result<Json> export_json(const Change& change, std::string_view swarm) {
   const Value& value = *change.record->value;
   const auto* plain = std::get_if<Register>(&value);
   if (plain != nullptr)
@@ -172,7 +196,10 @@ Result<Json> export_json(const Change& change) {
       return std::unexpected(opened.error());
   Json out = record_json(change);
   out.erase("exists");
-  if (stub_of(plain)) return out;
+  const std::optional<Stub> stub = stub_of(plain);
+  if (plain != nullptr && (stub ? stub->content : plain->content) == ContentType::kSealed)
+    out.set("sealed_for", sealed_for(swarm, change.key));
+  if (stub) return out;
   if (nesting_of(out) > kExportNestingMax) {
     const Json readable = value_json(value);
     for (const auto& [name, member] : readable.members())
@@ -184,22 +211,28 @@ Result<Json> export_json(const Change& change) {
   return out;
 }
 
-Status add_import_entries(const Json& record, std::vector<Entry>& entries) {
+Status add_import_entries(const Json& record, const ImportTarget& target,
+                          std::vector<Entry>& entries) {
   if (record.object() == nullptr)
     return wrong(fmt::format("expected an object, got {}", record.kind()));
   const Result<std::string> name = text_of(record, "key");
   if (!name) return std::unexpected(name.error());
   const Key key(*name);
   if (Status portable = check_portable(key, "imported"); !portable) return portable;
+  if (Status opens = check_sealed_for(record, target.swarm, key); !opens) return opens;
+  const Result<Expect> expect = target.if_version ? exported_version(record) : Expect();
+  if (!expect) return std::unexpected(expect.error());
   const Result<Value> value = imported_value(record);
   if (!value) return std::unexpected(value.error());
   if (Status known = check_import_members(record, *value); !known) return known;
   Result<Metadata> metadata = imported_metadata(record);
   if (!metadata) return std::unexpected(metadata.error());
   entries.push_back(overwrite_entry(key, *value, *std::move(metadata)));
+  entries.back().expect = *expect;
   if (Status valid = check_entry(entries.back()); !valid) return valid;
   const Json* const absent = record.find("absent");
-  return absent != nullptr ? add_absent_keys(*absent, key, entries) : Status();
+  if (absent == nullptr) return {};
+  return add_absent_keys(*absent, key, target.if_version ? ExpectVersion{} : Expect(), entries);
 }
 
 }  // namespace waggle::cli

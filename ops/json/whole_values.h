@@ -18,9 +18,15 @@ namespace waggle::cli {
 
 // As record_json(), plus "encoded" if the readable members do not determine the value exactly.
 // They are left out if they are nested too deeply to be read again.
-[[nodiscard]] Result<Json> export_json(const Change& change);
+[[nodiscard]] Result<Json> export_json(const Change& change, std::string_view swarm);
+
+struct ImportTarget {
+  std::string swarm;
+  bool if_version = false;  // each write is conditional on its record's exported version
+};
 // Appends the record's write, and a deletion for each key that it lists as "absent". Fails with
 // kRejected.
-[[nodiscard]] Status add_import_entries(const Json& record, std::vector<Entry>& entries);
+[[nodiscard]] Status add_import_entries(const Json& record, const ImportTarget& target,
+                                        std::vector<Entry>& entries);
 
 }  // namespace waggle::cli

@@ -108,10 +108,11 @@ Result<Reply> call_import(ClientExecutor& executor, const Request& request) {
   if (records == nullptr || records->array() == nullptr)
     return wrong(R"(expected "records": a list of objects)");
   std::vector<Entry> entries;
+  const ImportTarget target{executor.options().swarm, request.arguments.flag("if_version")};
   std::size_t number = 0;
   for (const Json& record : *records->array()) {
     ++number;
-    if (const Status added = add_import_entries(record, entries); !added)
+    if (const Status added = add_import_entries(record, target, entries); !added)
       return wrong(fmt::format("record {}: {}", number, added.error().text));
   }
   const Result<std::size_t> done =
@@ -222,6 +223,8 @@ std::vector<Operation> history_rows() {
                                 "JSON lines to read; standard input by default"}
                           .cli_only(),
                       {"records", kWrites, "", "Records from an export"},
+                      {"if_version", kFlag, "--if-version",
+                       "Stop at a key that no longer has its exported version"},
                       token_parameter()},
        .example = R"({"records":[{"key":"plan","value":"north"}]})",
        .cli_help = "An invalid line stops the import before any key is written, except for the "

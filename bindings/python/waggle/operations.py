@@ -370,7 +370,8 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.ImportReply)
     def import_(
-        self, records: Sequence[Mapping[str, Any]] | None = None, *, token: int | None = None,
+        self, records: Sequence[Mapping[str, Any]] | None = None, *, if_version: bool | None = None,
+        token: int | None = None,
     ) -> R:
         """Write exported keys, replacing their current values."""
         return self._call("import", locals())

@@ -611,6 +611,7 @@ class ExportedRecord(TypedDict):
     ephemeral: NotRequired[bool]
     encoded: NotRequired[str]
     absent: NotRequired[list[str]]
+    sealed_for: NotRequired[dict[str, str]]
 
 
 class ExportReply(Reply):

@@ -157,8 +157,8 @@ LogEntry: A past operation on one key
   op string: Name of the operation
   deleted boolean: Whether it left the key absent
   writer string: Agent that ran it
-  user string: User that the writer reported
-  device string: Device that the writer reported
+  user string: User that the writer reported; empty over HTTP
+  device string: Device that the writer reported; empty over HTTP
   time string: Timestamp of the commit
   parent_version integer: The version that it replaced; 0 if none
   checksum string: Hash of the resulting value
@@ -207,6 +207,7 @@ ExportedRecord: A key in the form that an import takes
   ...KeyState
   encoded? string: The exact value in base64, if the readable fields do not determine it
   absent? string[]: Keys that this tree node lacks; an import deletes them
+  sealed_for? {string}: The `swarm` and `key` under which a sealed value can be opened
 
 ExportReply: A page of an export
   @reply result export

@@ -282,6 +282,24 @@ class Protection(HistoryCase):
         self.expect(7, "state", "get", "secret", "--at", 1)
         self.expect(7, "state", "rm", "open/a", "--purge")
 
+    def test_a_conditional_import_undoes_no_later_write(self):
+        self.serve("--memory")
+        self.out("state", "put", "a", "old")
+        self.out("state", "incr", "b")
+        self.out("presence", "set", "dock", "--space", "yard", "--at", "0,0", "--durable")
+        self.out("tree", "create", "notes", "nest", "--content", "old")
+        lines = self.out("state", "export") + '{"key":"new","value":1}\n'
+        self.out("state", "import", "--if-version", input=lines)
+        for change in (("state", "put", "a", "edit"), ("state", "incr", "b"),
+                       ("presence", "set", "dock", "--space", "yard", "--at", "1,1"),
+                       ("tree", "update", "notes", "nest", "--content", "edit")):
+            lines = self.out("state", "export")
+            self.out(*change)
+            edited = set(self.out("state", "export").splitlines()) - set(lines.splitlines())
+            self.expect(4, "state", "import", "--if-version", input=lines)
+            self.assertLessEqual(edited, set(self.out("state", "export").splitlines()))
+        self.expect(4, "state", "import", "--if-version", input='{"key":"new","value":2}')
+
     def test_sealed_values_stay_sealed(self):
         self.out("keys", "group", "team", "--for", "secret")
         self.serve()

@@ -18,6 +18,37 @@ class Sealed(program.Case):
         return [str(file) for file in self.directory.rglob("*")
                 if file.is_file() and text.encode() in file.read_bytes()]
 
+    def test_a_key_for_everything_refuses_what_cannot_be_sealed(self):
+        self.group("team", "*")
+        self.serve()
+        member = ("--group-key", "team")
+        ada = self.attached_agent("ada", *member)
+        self.out("task", "add", "public", "--id", "job")
+        for command in (("tree", "create", "notes", "nest", "--content", PLAIN),
+                        ("message", "send", "ada", PLAIN), ("task", "add", PLAIN),
+                        ("propose", PLAIN), ("task", "claim"),
+                        ("claim", "release", "k", "--token", 1, "--checkpoint", PLAIN)):
+            self.assertIn("cannot be sealed", self.expect(1, *command, *member).stderr)
+        for call in ({"op": "node_create", "tree": "notes", "node": "n", "content": PLAIN},
+                     {"op": "task_add", "title": PLAIN}, {"op": "task_claim"}):
+            self.assertIn("cannot be sealed", ada.ask(**call)["text"])
+        self.out("task", "cancel", "job", *member)
+        self.assertEqual(self.holding(PLAIN), [])
+
+    def test_a_sealed_value_is_imported_only_where_it_can_be_opened(self):
+        self.group("team", "secret/")
+        self.serve("--memory")
+        member = ("--group-key", "team")
+        self.out("state", "put", "secret/nest", PLAIN, *member)
+        sealed = self.out("state", "export")
+        renamed = json.dumps({**json.loads(sealed), "key": "secret/copy"})
+        for lines, swarm in (sealed, "copy"), (renamed, "default"):
+            refused = self.expect(2, "state", "import", "--swarm", swarm, input=lines)
+            self.assertIn("could never be opened", refused.stderr)
+        self.out("state", "import", "--swarm", "copy", *member,
+                 input=self.out("state", "export", *member))
+        self.assertEqual(self.out("state", "get", "secret/nest", "--swarm", "copy", *member), PLAIN)
+
     def test_the_plain_value_is_with_the_group_alone(self):
         fingerprint = self.group("team")
         coordinator = self.serve(config=RULE)

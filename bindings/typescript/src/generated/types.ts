@@ -733,6 +733,8 @@ export type Arguments = {
   import: {
     /** Records from an export */
     records?: readonly object[];
+    /** Stop at a key that no longer has its exported version */
+    if_version?: boolean;
     /** Fencing token of the claim */
     token?: number | bigint;
   };
@@ -5303,9 +5305,9 @@ export type LogEntry = {
   deleted: boolean;
   /** Agent that ran it */
   writer: string;
-  /** User that the writer reported */
+  /** User that the writer reported; empty over HTTP */
   user: string;
-  /** Device that the writer reported */
+  /** Device that the writer reported; empty over HTTP */
   device: string;
   /** Timestamp of the commit */
   time: string;
@@ -5391,6 +5393,8 @@ export type ExportedRecord = {
   encoded?: string;
   /** Keys that this tree node lacks; an import deletes them */
   absent?: string[];
+  /** The `swarm` and `key` under which a sealed value can be opened */
+  sealed_for?: { [name: string]: string };
 };
 
 /** How a sync round ended, or what it did with one key */
