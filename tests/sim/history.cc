@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <set>
 #include <variant>
 
@@ -297,6 +298,17 @@ void History::take_parked(Deed& deed, const Outcome& outcome) {
       author.own_through = later->mutation->context.own_through;
       if (author.own({deed.agent, deed.mutation->incarnation, deed.mutation->seq})) return true;
     }
+    // One that succeeds changes the side's value, and gives it its own timestamp.
+    const auto has_changed_it = [&](std::uint64_t distance) {
+      const Deed* next =
+          ledger_->of({side.agent, side.incarnation, Seq(side.seq.value() + distance)});
+      return next != nullptr && next->mutation && next->mutation->hlc <= side.hlc &&
+             std::ranges::contains(next->entries, entry.key, &Entry::key);
+    };
+    if (later == &deed &&
+        std::ranges::any_of(std::views::iota(std::uint64_t{1}, std::uint64_t{limits::kWindow}),
+                            has_changed_it))
+      return true;
     return put != nullptr ? side.value && is_same_value(*side.value, {put->content, put->bytes})
                           : !side.value;
   };
