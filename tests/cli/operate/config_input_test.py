@@ -19,7 +19,8 @@ class ConfigInput(program.Case):
         path = self.file("""policy = [
             {prefix = "plan/draft", time_to_live = "1h"},
             {prefix = "plan/open", vote = "none", schema = "none", voters = "all"},
-            {prefix = "plan/", vote = "unanimous", voters = ["ada"], schema = '{}', history = 2}]""")
+            {prefix = "plan/", vote = "unanimous", voters = ["ada"], schema = '{}', history = 2},
+        ]""")
         shown = {one.pop("prefix"): one for one in self.json("config", "check", path)["effective"]}
         self.assertEqual(shown["plan/draft"],
                          {"time_to_live": "1h", "schema": "{}", "vote": 1, "voters": ["ada"]})
