@@ -99,6 +99,10 @@ class Stream:
                 self._queue.put(line)
         self._queue.put(None)
 
+    def unread(self):
+        """The number of lines that have arrived, and that next() has not returned yet."""
+        return self._queue.qsize()
+
     def next(self, deadline):
         """The next line; None at the end."""
         try:

@@ -71,8 +71,11 @@ class ExitCodes(program.Case):
         for _ in range(10):  # longer than the drain and each call's own time
             self.server.signal(signal.SIGSTOP)
             time.sleep(0.7)
+            answered = ada.out.unread()
             self.server.signal(signal.SIGCONT)
-            time.sleep(0.005)
+            # On a busy machine, a fixed time may pass before the coordinator runs.
+            while ada.out.unread() == answered and ada.process.poll() is None:
+                time.sleep(0.001)
         self.assertEqual(ada.wait(), 0, ada.messages)
         self.assertEqual(sum(event["event"] == "result" for event in ada.events), 1000)
 
