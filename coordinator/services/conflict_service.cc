@@ -48,7 +48,8 @@ std::optional<Register> with_later_write(const std::optional<Register>& side, co
                                          const Author& author, const Record* before,
                                          const Record* after, const MergeRule& rule) {
   if (const auto edited = side ? edit_document(entry.op, *side, author) : std::nullopt) {
-    if (edited->kind == Verdict::Kind::kNothing) return side;
+    const bool changed_key = before != after;
+    if (edited->kind == Verdict::Kind::kNothing || (!edited->value && !changed_key)) return side;
     if (edited->value) return std::get<Register>(*edited->value);
   }
   const Register* const from = register_in(before);

@@ -70,7 +70,8 @@ class OfflinePatches(WritesCase):
         self.edit("manual", {"count": 7})
         self.assertEqual([one["code"] for one in self.connect()], ["parked", "committed"])
         edited = {**self.value("manual"), "note": "checked"}
-        self.run_robot("--drain", "1m", calls=[{"op": "get", "key": "manual"},
+        only_tests = patch("manual", [{"op": "test", "path": "/count", "value": 7}])
+        self.run_robot("--drain", "1m", calls=[{"op": "get", "key": "manual"}, only_tests,
                                                {"op": "put", "key": "manual", "value": edited}])
         conflict = self.json("conflict", "show", "C1")
         self.out("conflict", "resolve", "C1", "--take", "B", "--if-state", conflict["state"],
