@@ -23,7 +23,7 @@ class ResponseCache {
  public:
   static constexpr Millis kRetention{24 * 3'600'000};
 
-  // Stands for the request of an abandoned key. It is told if the real one is still running.
+  // The fingerprint with which a key is abandoned. It gets 409 while the real request runs.
   static constexpr ChainHash kAbandoned{};
 
   explicit ResponseCache(std::size_t bytes_max = 64 << 20) : bytes_max_(bytes_max) {}
