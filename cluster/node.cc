@@ -12,6 +12,7 @@
 #include "cluster/node_setup.h"
 #include "cluster/port_prober.h"
 #include "cluster/public_endpoint.h"
+#include "cluster/security.h"
 #include "cluster/shard_outages.h"
 #include "cluster/shard_replica.h"
 #include "runtime/io/system_clock.h"
@@ -57,6 +58,7 @@ class ClusterNode final : public Node {
   ShardReplica& first_replica();
   NodeRow describe() const;
   void add_observations(ReplicaStates& states) const;
+  Status record_guards(const NodeRow& self);
   Result<ClusterView> exchange_state();
   void watch_outages(const Result<ClusterView>& view);
   void start_new_shards(const ClusterView& view);
@@ -99,7 +101,7 @@ Status ClusterNode::join(const Endpoint& listen) {
   const Result<std::string> shortage = check_capacity(catalog_, node_.cluster.shards, 1);
   if (!shortage) return std::unexpected(shortage.error());
   if (!shortage->empty()) node_.alarm(*shortage);
-  done = finish_admission(database_, node_);
+  done = finish_admission(database_, node_, describe());
   if (done) done = DatabaseOrigin::create_table(database_);
   if (done) done = catalog_.ensure_shards(node_.cluster.shards);
   if (done && node_.runtime.accept_rollback) {
@@ -148,6 +150,8 @@ NodeRow ClusterNode::describe() const {
                   {"schemas", to_hex(digests_.schemas)},
                   {"schedules", to_hex(digests_.schedules)},
                   {"access_rules", to_hex(digests_.access_rules)}};
+  if (node_.keys->secret() != nullptr)
+    self.digests["authorized_keys"] = to_hex(node_.keys->admission().key_table()->digest);
   return self;
 }
 
@@ -172,6 +176,13 @@ void ClusterNode::watch_outages(const Result<ClusterView>& view) {
     outages_ = {};
 }
 
+Status ClusterNode::record_guards(const NodeRow& self) {
+  const auto lacking = catalog_.record_guards(self.name, guards_in(self.digests), false);
+  if (!lacking) return to_status(lacking);
+  node_.readiness->set_lacking_guards(lacking->empty() ? "" : lacks_guards_text(*lacking));
+  return {};
+}
+
 // The report is a replicated write, so it also notices a primary that only answers reads.
 Result<ClusterView> ClusterNode::exchange_state() {
   NodeRow self = describe();
@@ -182,6 +193,8 @@ Result<ClusterView> ClusterNode::exchange_state() {
       self.ports != reported_.ports || self.digests != reported_.digests ||
       monotonic_now() >= next_report_) {
     add_observations(self.replicas);
+    if (const Status recorded = record_guards(self); !recorded)
+      return std::unexpected(recorded.error());
     if (const Status written = catalog_.report(self, settings_of(node_), node_.lease()); !written)
       return std::unexpected(written.error());
     reported_ = std::move(self);
@@ -238,7 +251,10 @@ void ClusterNode::adopt_schedules(const ClusterView& view) {
 void ClusterNode::leave() {
   database_.abandon_on({});
   // Leaving the list first keeps other nodes from handing shards to this one. The row would expire.
-  if (node_.directory->check_database()) (void)catalog_.remove_node(name());
+  if (node_.directory->check_database()) {
+    (void)record_guards(describe());  // they may have changed since the last report
+    (void)catalog_.remove_node(name());
+  }
   std::map<std::int64_t, ShardReplica> stopping;
   {
     const MutexLock lock(mutex_);

@@ -143,11 +143,11 @@ NodeSettings settings_of(const NodeContext& node) {
           node.keys->fingerprint(), node.cluster.single_database};
 }
 
-Status finish_admission(Connection& database, const NodeContext& node) {
+Status finish_admission(Connection& database, const NodeContext& node, const NodeRow& self) {
   Catalog catalog(database);
   const NodeSettings own = settings_of(node);
   const Result<std::int64_t> dropped =
-      admit_node(database, own_version(), own.security, node.cluster.lower_security);
+      admit_node(database, self, own.security, node.cluster.lower_security);
   if (!dropped) return std::unexpected(dropped.error());
   if (*dropped != 0)
     node.alarm(fmt::format("the cluster no longer requires {}",

@@ -29,6 +29,7 @@ namespace waggle::cluster {
 // Refuses a node that is less protected than the cluster. Otherwise it migrates the schema, records
 // the node's protections and warns of a different key. A migration cannot be undone, so this must
 // follow all other checks.
-[[nodiscard]] Status finish_admission(Connection& database, const NodeContext& node);
+[[nodiscard]] Status finish_admission(Connection& database, const NodeContext& node,
+                                      const NodeRow& self);
 
 }  // namespace waggle::cluster

@@ -18,6 +18,11 @@ constexpr std::uint64_t kUnchargedBytes = std::uint64_t{128} << 20;
 
 }  // namespace
 
+void Readiness::set_lacking_guards(std::string text) {
+  const MutexLock lock(mutex_);
+  lacking_guards_ = std::move(text);
+}
+
 void Readiness::set_size(std::int64_t shard, std::uint64_t bytes) {
   const MutexLock lock(mutex_);
   shards_[shard].bytes = bytes;
@@ -78,6 +83,7 @@ std::uint64_t Readiness::memory_with(const ClusterView& view, const ShardRow& sh
 std::pair<Obstacle, std::string> Readiness::find_obstacle(const ClusterView& view,
                                                           const ShardRow& shard) {
   const MutexLock lock(mutex_);
+  if (!lacking_guards_.empty()) return {Obstacle::kGuards, lacking_guards_};
   refresh_memory();
   if (const std::uint64_t needed = memory_with(view, shard); needed > memory_.budget)
     return {Obstacle::kMemory,

@@ -27,6 +27,8 @@ class Readiness {
   Readiness(std::string self, std::function<MemoryUse()> measure)
       : self_(std::move(self)), measure_(std::move(measure)) {}
 
+  // An empty text means that the node lacks none.
+  void set_lacking_guards(std::string text);
   void set_size(std::int64_t shard, std::uint64_t bytes);
   // Replaces the state sizes that this node's owners report with their shares of its memory.
   void apportion_memory(ReplicaStates& replicas);
@@ -53,6 +55,7 @@ class Readiness {
   Mutex mutex_;
   std::map<std::int64_t, Shard> shards_ WAGGLE_GUARDED_BY(mutex_);
   MemoryUse memory_ WAGGLE_GUARDED_BY(mutex_);  // `used` includes the reservations
+  std::string lacking_guards_ WAGGLE_GUARDED_BY(mutex_);
   Instant next_measurement_ WAGGLE_GUARDED_BY(mutex_);
 };
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/hash.h"
 #include "cluster/postgres/migration.h"
 
 namespace waggle::cluster {
@@ -55,8 +56,24 @@ std::vector<std::string> security_names(std::int64_t security) {
   return describe_protections(security, &Protection::name);
 }
 
-Result<std::int64_t> admit_node(Connection& database, const NodeVersion& version,
-                                std::int64_t security, bool lower) {
+Digests guards_in(const Digests& digests) {
+  Digests guards = digests;
+  std::erase_if(guards, [](const auto& one) {
+    return one.first == "schedules" || one.second == to_hex(Hash128{});
+  });
+  return guards;
+}
+
+std::string lacks_guards_text(const std::vector<std::string>& settings) {
+  return fmt::format(
+      "this node's {} differ from those in force, so it must not serve the cluster's swarms; copy "
+      "them from the node that changed them last, or replace them by starting this node with "
+      "--cluster-lower-security",
+      fmt::join(settings, " and "));
+}
+
+Result<std::int64_t> admit_node(Connection& database, const NodeRow& node, std::int64_t security,
+                                bool lower) {
   Catalog catalog(database);
   while (true) {
     const Result<std::int64_t> required = catalog.read_security();
@@ -66,8 +83,11 @@ Result<std::int64_t> admit_node(Connection& database, const NodeVersion& version
     Status done;
     if (!lower) done = known ? check_none_missing(missing) : check_unrecorded(security);
     if (done) done = migrate_schema(database);
-    if (done) done = catalog.require_version(version);
+    if (done) done = catalog.require_version(node.version);
     if (!done) return std::unexpected(done.error());
+    const auto lacking = catalog.record_guards(node.name, guards_in(node.digests), lower);
+    if (!lacking) return std::unexpected(lacking.error());
+    if (!lacking->empty()) return failed(Code::kDenied, lacks_guards_text(*lacking));
     const Result<bool> replaced = catalog.replace_security(*required, security);
     if (!replaced) return std::unexpected(replaced.error());
     if (*replaced) return missing;

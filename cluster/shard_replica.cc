@@ -167,6 +167,7 @@ bool ShardReplica::may_take_over(const ShardRow& row) const {
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const NodeRow* self = view->find_node(node_.cluster.node);
   const ReplicaState own = state();
+  if (own.obstacle == Obstacle::kGuards) return false;
   // The room may be set aside for a shard that does not come to use it.
   const bool yields =
       own.obstacle == Obstacle::kMemory && allowance(row) == Readiness::Allowance::kBudget;

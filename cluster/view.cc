@@ -41,7 +41,8 @@ bool ClusterView::is_unreachable(std::string_view name) const {
 bool ClusterView::has_candidate(std::int64_t shard, std::string_view name) const {
   return std::ranges::any_of(nodes, [&](const NodeRow& node) {
     return node.name != name && node.alive && !node.draining && !is_unreachable(node.name) &&
-           !node.has_obstacle(shard, Obstacle::kMemory);
+           !node.has_obstacle(shard, Obstacle::kMemory) &&
+           !node.has_obstacle(shard, Obstacle::kGuards);
   });
 }
 

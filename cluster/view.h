@@ -54,6 +54,7 @@ inline constexpr std::string_view kShardRoleNames[] = {"catching_up", "standby",
 enum class Obstacle : std::uint8_t {
   kNone = 0,
   kMemory = 1,  // it has no room for the shard
+  kGuards = 2,  // it lacks settings that are in force; see security.h
 };
 inline constexpr std::string_view kRoomRemedy =
     "raise coordinator.memory_budget, add a node, or delete keys or swarms";
@@ -92,6 +93,8 @@ struct NodeVersion {
   std::int64_t format = 0;
 };
 
+using Digests = std::map<std::string, std::string>;  // by setting
+
 struct NodeRow {
   std::string name;
   std::string address{};
@@ -100,7 +103,7 @@ struct NodeRow {
   ReplicaStates replicas{};
   std::int64_t report = 0;  // changes with each report of the node
   PortFindings ports{};
-  std::map<std::string, std::string> digests{};  // by setting
+  Digests digests{};
   NodeVersion version{};
 
   [[nodiscard]] bool reaches(const std::string& target) const {

@@ -319,7 +319,7 @@ std::vector<Parameter> serve_cluster_parameters() {
       database_parameter(),
       single_database_parameter(),
       {"cluster.lower_security", kFlag, "--cluster-lower-security",
-       "Stop requiring the keys or access rules that this node lacks "
+       "Let this node's keys, rules and policies replace those in force "
        "[WAGGLE_CLUSTER_LOWER_SECURITY]"},
       {"cluster.node", kString, "--cluster-node NAME",
        "Unique name of this node [WAGGLE_CLUSTER_NODE, HOST:PORT]"},

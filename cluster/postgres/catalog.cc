@@ -35,9 +35,16 @@ ShardRole role_named(std::string_view name) {
   return static_cast<ShardRole>(found - std::begin(kShardRoleNames));
 }
 
+Json digest_entries(const Digests& digests) {
+  Json entries{Json::Array{}};
+  for (const auto& [setting, digest] : digests)
+    entries.push(Json::object({{"setting", setting}, {"digest", digest}}));
+  return entries;
+}
+
 // The column `replicas`.
 Json report_entries(const NodeRow& node) {
-  Json entries{Json::Array{}};
+  Json entries = digest_entries(node.digests);
   for (const auto& [shard, state] : node.replicas)
     entries.push(Json::object({{"shard", shard},
                                {"role", role_name(state.role)},
@@ -52,8 +59,6 @@ Json report_entries(const NodeRow& node) {
   for (const auto& [address, reached] : node.ports.reached)
     entries.push(Json::object({{"probed", address}, {"reached", reached}}));
   if (!node.ports.blocked.empty()) entries.push(Json::object({{"blocked", node.ports.blocked}}));
-  for (const auto& [setting, digest] : node.digests)
-    entries.push(Json::object({{"setting", setting}, {"digest", digest}}));
   return entries;
 }
 
@@ -161,6 +166,27 @@ Result<bool> Catalog::replace_security(std::int64_t expected, std::int64_t secur
                        {expected, security});
   if (!rows) return std::unexpected(rows.error());
   return rows->size() > 0;
+}
+
+Result<std::vector<std::string>> Catalog::record_guards(std::string_view node,
+                                                        const Digests& guards, bool replace) {
+  constexpr std::string_view kRecord = R"(
+      UPDATE waggle.cluster
+      SET guards = $2::jsonb,
+          guard_holders = CASE guards WHEN $2::jsonb THEN guard_holders ELSE '{}' END || $1::text
+      WHERE CASE WHEN $1 = ANY (guard_holders) THEN guards <> $2::jsonb
+                 ELSE $3 <> 0 OR $2::jsonb @> guards END)";
+  constexpr std::string_view kLacking = R"(
+      SELECT guard ->> 'setting' AS setting FROM waggle.cluster, jsonb_array_elements(guards) guard
+      WHERE NOT $1::jsonb @> jsonb_build_array(guard))";
+  const std::string entries = digest_entries(guards).dump();
+  if (const Status done = database_.execute(kRecord, {node, entries, std::int64_t{replace}}); !done)
+    return std::unexpected(done.error());
+  const Result<SqlRows> rows = database_.query(kLacking, {entries});
+  if (!rows) return std::unexpected(rows.error());
+  std::vector<std::string> lacking;
+  for (int row = 0; row < rows->size(); ++row) lacking.emplace_back(rows->text(row, "setting"));
+  return lacking;
 }
 
 Result<std::int64_t> Catalog::read_connection_limit() {

@@ -40,6 +40,12 @@ class Catalog {
   // Returns false if the value is no longer `expected`.
   [[nodiscard]] Result<bool> replace_security(std::int64_t expected, std::int64_t security);
 
+  // Makes these digests the settings in force, if they include the present ones, if the node has
+  // had the present ones, or with `replace`. Otherwise returns the names of those that the node
+  // lacks.
+  [[nodiscard]] Result<std::vector<std::string>> record_guards(std::string_view node,
+                                                               const Digests& guards, bool replace);
+
   // How many connections this role may open to this database.
   [[nodiscard]] Result<std::int64_t> read_connection_limit();
   [[nodiscard]] Status ensure_shards(std::int64_t count);

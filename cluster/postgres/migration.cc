@@ -257,7 +257,25 @@ constexpr std::string_view kMigrateToVersion3 = R"sql(
     FOR EACH ROW WHEN (NEW.owner <> 0) EXECUTE FUNCTION waggle.check_version();
 )sql";
 
-constexpr std::string_view kSchemaMigrations[] = {kMigrateToVersion2, kMigrateToVersion3};
+constexpr std::string_view kMigrateToVersion4 = R"sql(
+  -- The settings in force, as entries of a node's report, and the names of the nodes that have had
+  -- them; see Catalog::record_guards().
+  ALTER TABLE waggle.cluster
+    ADD guards jsonb NOT NULL DEFAULT '[]', ADD guard_holders text[] NOT NULL DEFAULT '{}';
+
+  CREATE FUNCTION waggle.check_guards() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    IF EXISTS (SELECT FROM waggle.node, waggle.cluster
+               WHERE name = NEW.node AND NOT replicas @> guards) THEN
+      RAISE 'this node lacks settings that are in force';
+    END IF;
+    RETURN NEW;
+  END $$;
+  CREATE TRIGGER guards BEFORE UPDATE OF owner ON waggle.shard
+    FOR EACH ROW WHEN (NEW.owner <> 0) EXECUTE FUNCTION waggle.check_guards();
+)sql";
+
+constexpr std::string_view kSchemaMigrations[] = {kMigrateToVersion2, kMigrateToVersion3,
+                                                  kMigrateToVersion4};
 static_assert(std::ssize(kSchemaMigrations) + 1 == kSchemaVersion);
 
 constexpr std::string_view kRunMigration = R"sql(

@@ -8,7 +8,7 @@
 
 namespace waggle::cluster {
 
-inline constexpr std::int64_t kSchemaVersion = 3;
+inline constexpr std::int64_t kSchemaVersion = 4;
 
 // Does nothing if the schema is current. Otherwise it fails while a node is running.
 [[nodiscard]] Status migrate_schema(Connection& database);

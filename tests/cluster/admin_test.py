@@ -144,11 +144,12 @@ class Administration(DatabaseCase):
         self.assertEqual(differences(), {})
 
         schema.write_text('{"type": "string"}')
-        third = self.node("c", "--access-rules", rules, config=by_file + plain)
+        replacing = ("--access-rules", rules, "--cluster-lower-security")
+        third = self.node("c", *replacing, config=by_file + plain)
         self.assertEqual(differences(), {"schemas": [["a", "b"], ["c"]]})
         self.assertIn("different schemas: (a, b) (c)", self.out("cluster", "status", *self.cluster))
         self.stop(third)
-        third = self.node("c", "--access-rules", rules,
+        third = self.node("c", *replacing,
                           config=inline + '[[schedule]]\nname = "s"\nevery = "1h"\n')
         self.assertEqual(list(differences()), ["policies", "schedules"])
         self.stop(third)

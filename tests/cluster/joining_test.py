@@ -32,6 +32,34 @@ class Joining(DatabaseCase):
         self.node("c", "--key", "hive.key")
         self.assertIn("add --key,", self.refusal(*self.join))
 
+    def test_a_takeover_does_not_undo_a_revocation(self):
+        self.issue_keys("eve")
+        own, copy = self.directory / "authorized_keys", self.directory / "copy"
+        copy.write_text("".join(reversed(own.read_text().splitlines(keepends=True))))
+        owner = self.node("a", "--key", "hive.key")
+        ada, eve = (("--key", f"{name}.key", "--coordinator-key", "hive.key.pub")
+                    for name in ("ada", "eve"))
+        self.put("key", "value", *eve)
+        self.node("b", "--key", "hive.key", "--authorized-keys", "copy")
+        self.out("keys", "revoke", "eve.key.pub", "--authorized-keys", "authorized_keys")
+        wait_until(lambda: "authorized_keys differ from those in force"
+                   in self.out("cluster", "status", *self.cluster), "the standby's problem")
+        self.stop(owner)
+        self.assertNotEqual(
+            self.waggle("state", "put", "key", "late", "--timeout", "2s", *eve).returncode, 0)
+        copy.write_text(own.read_text())
+        self.assertEqual(self.get("key", *ada), "value")
+
+    def test_only_a_node_that_has_the_policies_changes_them(self):
+        vote, plain = (f'[[policy]]\nprefix = "plan"\n{line}\n'
+                       for line in ('vote = "unanimous"', 'strategy = "fww"'))
+        self.stop(self.node("a", config=vote))
+        self.assertIn("policies differ from those in force", self.refusal(*self.join))
+        self.stop(self.node("a", config=plain))
+        self.stop(self.node("b", config=plain))
+        self.node("c", "--cluster-lower-security")
+        self.put("plan", "north")
+
     def test_a_rolling_restart_rotates_the_key(self):
         old = self.node("a", "--key", "hive.key")
         self.put("key", "value", "--key", "ada.key", "--coordinator-key", "hive.key.pub")

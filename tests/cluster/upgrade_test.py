@@ -58,13 +58,13 @@ class Upgrade(DatabaseCase):
 
     def test_a_node_does_not_start_beside_one_of_another_protocol_or_format(self):
         protocol = self.json("version", coordinator=False)["protocol"]
-        own = f"this node Waggle .* \\(protocol {protocol}, store format 8\\); "
+        own = f"this node Waggle .* \\(protocol {protocol}, store format 9\\); "
         for report, other, remedy in (
                 ([{"format": 7}], "0.5.0 or earlier .protocol 1", "to upgrade the others"),
-                ([{"program": "9.0.0", "protocol": protocol + 1, "format": 8}],
+                ([{"program": "9.0.0", "protocol": protocol + 1, "format": 9}],
                  f"9.0.0 .protocol {protocol + 1}", "upgrade this node"),
-                ([{"program": "9.0.0", "protocol": protocol, "format": 9}],
-                 "9.0.0 .* store format 9", "upgrade this node")):
+                ([{"program": "9.0.0", "protocol": protocol, "format": 10}],
+                 "9.0.0 .* store format 10", "upgrade this node")):
             self.add_old_node("other", self.silent_address(), report)
             self.assertRegex(self.refusal(*self.join, "--cluster-lower-security"),
                              f"'other' runs Waggle {other}.*{own}{remedy}")
@@ -75,7 +75,7 @@ class Upgrade(DatabaseCase):
         self.node("a", "--cluster-lower-security")
         protocol = self.json("version", coordinator=False)["protocol"]
         self.add_old_node("other", self.silent_address(),
-                          [{"program": "9.0.0", "protocol": protocol, "format": 8}])
+                          [{"program": "9.0.0", "protocol": protocol, "format": 9}])
         self.node("b")
 
     def test_a_node_that_was_paused_during_an_upgrade_serves_no_more(self):
@@ -84,12 +84,12 @@ class Upgrade(DatabaseCase):
         self.await_shards("owner", ["a", "a"])
         node.signal(signal.SIGSTOP)
         self.addCleanup(node.signal, signal.SIGCONT)
-        self.sql("UPDATE waggle.node SET expires = now()", "SELECT waggle.require_version(99, 9)")
+        self.sql("UPDATE waggle.node SET expires = now()", "SELECT waggle.require_version(99, 10)")
         terms = self.shards("term")
         node.signal(signal.SIGCONT)
         node.wait_for_message("cannot take over: cannot use the database: the cluster has changed")
         self.assertEqual(self.shards("term"), terms)
-        self.assertIn("has store format 9, but this version supports format 8",
+        self.assertIn("has store format 10, but this version supports format 9",
                       self.refusal(*self.join, "--cluster-node", "b"))
 
 

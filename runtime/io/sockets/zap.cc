@@ -1,5 +1,6 @@
 #include "runtime/io/sockets/zap.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -89,7 +90,10 @@ std::vector<IdentityPtr> Admission::replace(const std::vector<AuthorizedKey>& ke
     fresh.emplace(user_id_of(key.key.link),
                   std::make_shared<const Identity>(
                       Identity{key.key.fingerprint(), key.agent, key.swarm, key.key.signing}));
-  std::string table = encode_key_table(keys);
+  // The order of the lines makes no difference to the digest.
+  std::vector<AuthorizedKey> sorted = keys;
+  std::ranges::sort(sorted, {}, [](const AuthorizedKey& one) { return one.key.link; });
+  std::string table = encode_key_table(sorted);
   const std::uint64_t digest = hash128(table).low;
   const std::lock_guard lock(mutex_);
   key_table_ = std::make_shared<const KeyTable>(KeyTable{digest, std::move(table)});
