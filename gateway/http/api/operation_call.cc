@@ -75,6 +75,13 @@ Response run_request(const Caller& caller, const Request& request, StableWriter*
   return writer != nullptr ? RequestJournal(executor, *writer).run_once(request, run) : run();
 }
 
+// An Idempotency-Key belongs to one caller in one swarm.
+Result<ChainHash> scope_of(const Caller& caller, const std::string& key) {
+  return check_length("Idempotency-Key", key, kIdempotencyKeyBytes).transform([&] {
+    return hash_of({principal(caller.who).value(), caller.options.swarm, key});
+  });
+}
+
 }  // namespace
 
 Response call_operation(const Caller& caller, const Operation& operation, Json arguments) {
@@ -88,10 +95,10 @@ Response call_operation(const Caller& caller, const Operation& operation, Json a
 
 Response call_operation_once(const Caller& caller, const Operation& operation, Json arguments,
                              const std::string& key, ResponseCache& cache) {
-  if (const Status valid = check_length("Idempotency-Key", key, kIdempotencyKeyBytes); !valid)
-    return error_response(valid.error());
+  const Result<ChainHash> scoped = scope_of(caller, key);
+  if (!scoped) return error_response(scoped.error());
+  const ChainHash& scope = *scoped;
   const std::string agent = principal(caller.who).value();
-  const ChainHash scope = hash_of({agent, caller.options.swarm, key});
   const ChainHash fingerprint =
       hash_of({agent, caller.options.swarm, key, operation.name, arguments.canonical()});
   set_generated_id(operation, arguments, hex_prefix(fingerprint, 8));
@@ -127,9 +134,9 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
 }
 
 Response abandon_request(const Caller& caller, const std::string& key, ResponseCache& cache) {
-  if (const Status valid = check_length("Idempotency-Key", key, kIdempotencyKeyBytes); !valid)
-    return error_response(valid.error());
-  const ChainHash scope = hash_of({principal(caller.who).value(), caller.options.swarm, key});
+  const Result<ChainHash> scoped = scope_of(caller, key);
+  if (!scoped) return error_response(scoped.error());
+  const ChainHash& scope = *scoped;
   StableWriter writer = journal_writer(hex_prefix(scope, 8), hex_prefix(scope, 16));
   auto port = caller.open_port();
   if (!port) return error_response(port.error());
