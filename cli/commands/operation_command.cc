@@ -242,10 +242,12 @@ Status keep_json_type(ClientExecutor& executor, Request& call, std::optional<Val
   for (const std::string& key : keys_to_type(*call.operation, arguments)) {
     const Result<std::string> type = read_replaced_type(executor, key, arguments);
     if (!type) return to_status(type);
-    const Json value = parse_json_document(arguments.text("value")).value_or(Json());
-    if (*type == "sealed" && (value.object() != nullptr || value.array() != nullptr))
-      return wrong(
-          "the key cannot be read to see if it holds JSON; give --type json or --type text");
+    if (*type == "sealed") {
+      const Json value = parse_json_document(arguments.text("value")).value_or(Json());
+      if (value.object() != nullptr || value.array() != nullptr)
+        return wrong(
+            "the key cannot be read to see if it holds JSON; give --type json or --type text");
+    }
     if (Status typed = *type == "json" ? store_as_json(key, arguments) : Status(); !typed)
       return typed;
   }
