@@ -35,13 +35,22 @@ Result<Revision> revision_or_head(ClientExecutor& executor, const Arguments& arg
   return now->at.revision;
 }
 
+Json without_writers(Json value) {
+  value.erase("writer");
+  for (const char* name : {"fields", "values"})
+    if (value.find(name) != nullptr)
+      for (Json& part : *value.object()->at(name).array()) part = without_writers(std::move(part));
+  return value;
+}
+
 }  // namespace
 
 bool shows_same_value(const KeyDifference& sides) {
   if (!sides.before || !sides.after) return !sides.before && !sides.after;
   if (type_of(*sides.before->value) == ValueType::kRegister)
     return sides.before->content == sides.after->content;
-  return value_json(*sides.before->value) == value_json(*sides.after->value);
+  return without_writers(value_json(*sides.before->value)) ==
+         without_writers(value_json(*sides.after->value));
 }
 
 Result<StateDiff> diff_states(ClientExecutor& executor, const Arguments& arguments) {
