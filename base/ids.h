@@ -63,9 +63,10 @@ using Epoch = StrongInt<struct EpochTag>;              // of a store's history
 using Incarnation = StrongInt<struct IncarnationTag>;  // one start of an agent's process
 using SessionId = StrongInt<struct SessionTag>;        // one attachment of an agent
 using StartId = StrongInt<struct StartTag>;            // one start of a coordinator
-using RoundId = StrongInt<struct RoundTag>;            // one full synchronisation
-using RequestId = StrongInt<struct RequestTag>;        // pairs a caller's question and its answer
-using Nonce = StrongInt<struct NonceTag>;              // proves that a broadcast leg is live
+using CallerId = StrongInt<struct CallerTag>;  // a thread or task that shares an agent; 0: unknown
+using RoundId = StrongInt<struct RoundTag>;    // one full synchronisation
+using RequestId = StrongInt<struct RequestTag>;  // pairs a caller's question and its answer
+using Nonce = StrongInt<struct NonceTag>;        // proves that a broadcast leg is live
 
 // A connection as the transport names it. Opaque to the cores; a new connection of the same agent
 // has another one (ZeroMQ routing ids change silently when a DEALER reconnects).

@@ -166,16 +166,16 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   if (entry.signature) to.setSignature(data_of(*entry.signature));
   to.setSawAbsent(entry.saw_absent);
   to.setSeen(entry.seen.value());
-  to.setCountedAt(entry.base.counted_at.value());
-  to.setOwnPut(entry.base.own_put.value());
+  to.setCountedAt(entry.base.counted_at().value());
+  to.setOwnPut(entry.base.own_put().value());
   to.setOnline(entry.base.online);
-  to.setOfDocument(entry.base.of_document);
-  to.setAfterOffer(entry.base.after_offer.bits);
+  to.setOfDocument(entry.base.of_document());
+  to.setAfterOffer(entry.base.after_offer().bits);
   to.setBaseGiven(entry.base.given.has_value());
   to.setBase(entry.base.given.value_or(Revision()).value());
   to.setExpires(entry.expires_millis.has_value());
   to.setExpiresMillis(entry.expires_millis.value_or(0));
-  if (const auto& targets = entry.base.targets; !targets.empty())
+  if (const auto targets = entry.base.targets(); !targets.empty())
     to.setTargets(kj::arrayPtr(targets.data(), targets.size()));
 }
 
@@ -192,12 +192,14 @@ Entry read_entry(wire::Entry::Reader from) {
                                                : std::nullopt,
               .saw_absent = from.getSawAbsent(),
               .seen = read_revision(from.getSeen()),
-              .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()),
-                       from.getOnline(), from.getOfDocument(), Hlc{from.getAfterOffer()}}};
+              .base = {.online = from.getOnline()}};
   if (from.getBaseGiven()) entry.base.given = read_revision(from.getBase());
   if (from.getExpires()) entry.expires_millis = from.getExpiresMillis();
   check_count(from.getTargets(), limits::kValueBytes, "targets");
-  for (const std::uint64_t hash : from.getTargets()) entry.base.targets.push_back(hash);
+  BaseDetails::DocumentPart part{from.getOfDocument()};
+  for (const std::uint64_t hash : from.getTargets()) part.targets.push_back(hash);
+  entry.base.describe({read_seq(from.getOwnPut()), Hlc{from.getAfterOffer()}}, std::move(part),
+                      {read_revision(from.getCountedAt())});
   if (from.getExpect().isConditions()) {
     ByteReader in("conditions", view_of(from.getExpect().getConditions()));
     read_conditions(in, entry);

@@ -37,6 +37,7 @@ struct Stored {
     # In place of `mutation`. A reader that does not know it must not send the write again.
     decided @15 :DecidedWrite;
   }
+  partDates @16 :Data;  # of `record`: crdt/part_dates.h
 }
 
 struct HeldState {

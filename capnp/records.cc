@@ -173,6 +173,10 @@ std::string encode_stored(const Record& record) {
   return stored([&](wire::Stored::Builder to) {
     write(to.initRecord(), record);
     if (record.merge_state) write(to.getRecord().initMergeState(), *record.merge_state);
+    if (!record.part_dates) return;
+    ByteWriter dates;
+    write_part_dates(dates, *record.part_dates, nullptr);
+    to.setPartDates(data_of(dates.view()));
   });
 }
 
@@ -182,6 +186,11 @@ Result<Record> decode_stored<Record>(std::string_view bytes) {
     Record record = read_durable(from.getRecord());
     if (from.getRecord().hasMergeState())
       record.merge_state = share_state(codec::read(from.getRecord().getMergeState()));
+    if (from.hasPartDates()) {
+      ByteReader dates("dates of parts", codec::view_of(from.getPartDates()));
+      record.part_dates = read_part_dates(dates, nullptr);
+      codec::require(dates.finish());
+    }
     return record;
   });
 }

@@ -42,7 +42,7 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     if (!entries) return std::unexpected(std::move(entries.error()));
     for (Entry& entry : *entries) {
       entry.saw_absent = entry.key == key && !read->record;
-      entry.base.targets.clear();  // they would reveal a sealed value
+      entry.base.subject = {};  // the hashes of a patch's targets would reveal a sealed value
     }
     // A register has no positions, so the coordinator must know that the edit is an append. An
     // empty array becomes a list instead.
@@ -63,14 +63,24 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
   }
 }
 
+Result<Outcome> update_key(RequestClient& client, const UpdateCommand& command,
+                           std::int64_t timeout_millis) {
+  if (command.as_patch && !client.signs(command.key) &&
+      client.sealing().seal(std::vector{*command.as_patch})) {
+    // It acts on the latest value, as it would after a read.
+    Entry entry = *command.as_patch;
+    entry.seen = kSeenEverything;
+    entry.base.online = true;
+    return client.write({std::move(entry)}, timeout_millis);
+  }
+  return update_key(client, command.key, command.make, timeout_millis, command.appends);
+}
+
 Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
                           std::int64_t timeout_millis) {
   const bool given = !std::holds_alternative<std::monostate>(patch.expect);
   const Entry entry{patch.key, given ? patch.expect : ExpectUnchanged{}, {}, {}};
-  const auto make = [&](const Record* current) {
-    return patch_entries(entry, current, patch.text);
-  };
-  return update_key(client, patch.key, make, timeout_millis);
+  return update_key(client, patch_command(entry, patch.text, !given), timeout_millis);
 }
 
 }  // namespace waggle

@@ -30,6 +30,9 @@ using MakeEntries = std::function<Result<std::vector<Entry>>(const Record*)>;
 [[nodiscard]] Result<Outcome> update_key(RequestClient& client, const Key& key,
                                          const MakeEntries& make, std::int64_t timeout_millis,
                                          bool appends = false);
+// The same for an agent's command. It leaves a patch to the coordinator if it can.
+[[nodiscard]] Result<Outcome> update_key(RequestClient& client, const UpdateCommand& command,
+                                         std::int64_t timeout_millis);
 
 struct KeyPatch {
   Key key;

@@ -105,6 +105,13 @@ void RequestClient::sign_as(AgentId writer, SecretKeyPtr key) {
   parts_->signing_key = std::move(key);
 }
 
+bool RequestClient::signs(const Key& key) const {
+  // Without a welcome, as for a swarm that does not exist yet, the policies are unknown.
+  const auto covers = [&](const std::string& prefix) { return key.value().starts_with(prefix); };
+  return parts_->signing_key &&
+         (!welcome().session || std::ranges::any_of(welcome().signed_prefixes, covers));
+}
+
 void RequestClient::seal_with(GroupKeysPtr keys) {
   parts_->sealing = Sealing(parts_->swarm, std::move(keys));
 }

@@ -123,6 +123,7 @@ class RequestClient {
   TaskAttempt work_for(TaskAttempt attempt);
   // Signs the registers of all further writes as `writer`.
   void sign_as(AgentId writer, SecretKeyPtr key);
+  [[nodiscard]] bool signs(const Key& key) const;  // and the key's policy may require that
   // From now on values that these keys are for are sealed and opened here; null: none are.
   void seal_with(GroupKeysPtr keys);
   [[nodiscard]] const Sealing& sealing() const;

@@ -170,6 +170,7 @@ Command Sealing::seal(Command command) const {
     if (!sealed) return refused_command(write->request, first, std::move(sealed.error()));
     write->entries = *std::move(sealed);
   } else if (auto* update = get_if<UpdateCommand>(&command)) {
+    if (update->as_patch && !seal(std::vector{*update->as_patch})) update->as_patch = nullptr;
     update->make = [sealing = *this, key = update->key, make = std::move(update->make)](
                        const Record* standing) -> Result<std::vector<Entry>> {
       RecordPtr opened;

@@ -8,7 +8,7 @@
 namespace waggle {
 
 // Of coordinators, shards and agents.
-inline constexpr std::uint64_t kStoreFormat = 8;
+inline constexpr std::uint64_t kStoreFormat = 9;
 inline constexpr std::uint64_t kProviderStoreFormat = 2;
 
 inline constexpr std::uint64_t kOldestStoreFormat = 1;

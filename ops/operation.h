@@ -53,6 +53,7 @@ struct Request {
 
   // From the argument "attempt", which every operation takes. Without it, the executor's applies.
   std::optional<TaskAttempt> attempt{};
+  CallerId caller{};          // of a direct call; a command names its own
   bool from_handler = false;  // see HandlerCalls::kMarked
   // Set by an agent for a direct call, which stops as soon as it can once this is true.
   std::shared_ptr<std::atomic<bool>> cancelled{};

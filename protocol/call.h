@@ -61,5 +61,7 @@ struct TaskAttempt;
 // Makes a durable write part of the attempt, unless it names one already, and also a wait for
 // trees.
 void set_attempt(Command& command, const TaskAttempt& attempt);
+// Names the caller of a read or a durable write, and ignores other commands.
+void set_caller(Command& command, CallerId caller);
 
 }  // namespace waggle

@@ -44,6 +44,12 @@ void set_attempt(Command& command, const TaskAttempt& attempt) {
       command);
 }
 
+void set_caller(Command& command, CallerId caller) {
+  if (auto* read = get_if<ReadCommand>(&command)) read->caller = caller;
+  if (auto* write = get_if<WriteCommand>(&command)) write->caller = caller;
+  if (auto* update = get_if<UpdateCommand>(&command)) update->caller = caller;
+}
+
 ReceivedCommand received(const StateChanged& changed) {
   ReceivedCommand command;
   command.items.reserve(changed.changes.size());

@@ -1,6 +1,7 @@
 #include "resolver/apply.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include "protocol/sessions/actor.h"
 #include "protocol/values/detached.h"
 #include "resolver/concurrent.h"
+#include "resolver/part_dating.h"
 #include "resolver/patch_targets.h"
 #include "resolver/returned_value.h"
 #include "resolver/update.h"
@@ -173,18 +175,19 @@ std::optional<Verdict> check_type(const Situation& s) {
   return std::nullopt;
 }
 
+Verdict settle_against(const Situation& s, const Record& standing, std::optional<Register> value,
+                       const Record* ancestor) {
+  const ConcurrentWrite write{s.entry.key, standing,   std::move(value), s.author,
+                              s.policy,    s.policies, ancestor,         s.standing.alone};
+  Verdict verdict =
+      s.standing.settle != nullptr ? (*s.standing.settle)(write) : settle_concurrent(write);
+  verdict.combined = verdict.merged;
+  return verdict;
+}
+
 // A register's put or delete that meets a concurrent record.
-Verdict settle_register(const Situation& s, std::optional<Register> value,
-                        bool has_ancestor = true) {
-  const ConcurrentWrite write{s.entry.key,
-                              *s.current(),
-                              std::move(value),
-                              s.author,
-                              s.policy,
-                              s.policies,
-                              has_ancestor ? s.standing.ancestor : nullptr,
-                              s.standing.alone};
-  return s.standing.settle != nullptr ? (*s.standing.settle)(write) : settle_concurrent(write);
+Verdict settle_register(const Situation& s, std::optional<Register> value) {
+  return settle_against(s, *s.current(), std::move(value), s.standing.ancestor);
 }
 
 Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
@@ -261,7 +264,7 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
     return !*base.given && !current->live() ? std::optional(informed(current->version))
                                             : std::nullopt;
   const bool follows_put =
-      base.own_put && current->writer == Writer{author.agent, author.incarnation, base.own_put};
+      base.own_put() && current->writer == Writer{author.agent, author.incarnation, base.own_put()};
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
   // The first deletion may be the author's own, or an expiry.
   if (unconditional && !current->live() && repeated_after(author, current) && register_in(entry.op))
@@ -277,46 +280,102 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   return std::nullopt;
 }
 
-// Empty if it is unknown, so that every target counts as changed.
-std::vector<std::uint64_t> targets_seen(const Situation& s) {
-  const Register* const ancestor = register_in(s.standing.ancestor);
-  const bool knew_nothing = s.entry.saw_absent || !s.author.seen;
-  if (!s.entry.base.targets.empty() || (ancestor == nullptr && !knew_nothing))
-    return s.entry.base.targets;
-  return PatchTargets(s.entry.op, ancestor).hashes();
+// A target that another writer has dated since the author's base.
+struct Contest {
+  PatchTargets::Target target;
+  PartWrite rival;  // of those writes, the hardest to beat
+};
+
+bool later_write_wins(const Policy& policy) {
+  const std::vector<Strategy> chain = policy.chain();
+  return std::ranges::find(chain, Strategy::kLww) <= std::ranges::find(chain, Strategy::kFww);
 }
 
-// The policy decides the contested targets as it would a put. If they lose, the rest applies.
-Verdict settle_part(const Situation& s, Register result, PatchTargets::Contested contested) {
-  const Register* const ancestor = register_in(s.standing.ancestor);
-  std::optional<Verdict> on_ancestor;
-  if (ancestor != nullptr && s.policy.strategy == Strategy::kMerge && contested.rest)
-    on_ancestor = edit_document(s.entry.op, *ancestor, s.author);
-  const Register* const edited =
-      on_ancestor && on_ancestor->value ? std::get_if<Register>(&*on_ancestor->value) : nullptr;
-  // A merge would overlook a target that is set to the value that it had in the ancestor.
-  const bool merges =
-      edited != nullptr &&
-      std::ranges::includes(PatchTargets(s.entry.op, ancestor).contested({}, *edited).pointers,
-                            contested.pointers);
-  Verdict verdict = settle_register(s, merges ? *edited : result, merges);
-  if (verdict.kind == Kind::kConflict && !merges && contested.rest &&
-      *contested.rest != *register_in(s.current())) {
-    verdict = Verdict::applies(*std::move(contested.rest), fmt::format("patch({})", verdict.rule));
-    verdict.conflict = ConflictKind::kFieldConflict;
-    verdict.text =
-        fmt::format("applied in part: {} changed the same fields, which were kept: {}",
-                    concurrent_writer(*s.current(), s.author), first_of(contested.pointers));
+Stamp stamp_of(const PartWrite& write) {
+  return {write.hlc, write.writer.agent};
+}
+
+PartWrite strongest(std::ranges::range auto&& writes, const Policy& policy) {
+  const auto [first, last] =
+      std::ranges::minmax(writes, {}, [](const PartWrite& one) { return stamp_of(one); });
+  return later_write_wins(policy) ? last : first;
+}
+
+std::vector<Contest> find_contests(const Situation& s, const PatchTargets& targets,
+                                   const Register& result) {
+  const bool knew_nothing = s.entry.saw_absent || !s.author.seen;
+  std::vector<Contest> contests;
+  for (PatchTargets::Target& target : targets.changed_in(result)) {
+    // Whoever created the document has not removed the members that it lacks.
+    const std::vector<PartWrite> missed =
+        missed_writes(*s.current(), target.part, s.author, target.exists || !knew_nothing);
+    if (!missed.empty()) contests.push_back({std::move(target), strongest(missed, s.policy)});
   }
-  if (verdict.kind == Kind::kConflict && !merges && verdict.reason == Reason::kBaseLost) {
-    verdict.reason = Reason::kNone;
-    verdict.text =
-        fmt::format("'{}' was written concurrently by {}; both changed {}", s.entry.key.value(),
-                    concurrent_change(*s.current(), s.author), first_of(contested.pointers));
+  return contests;
+}
+
+std::vector<PatchTargets::Target> targets_of(const std::vector<Contest>& contests) {
+  return {std::from_range, contests | std::views::transform(&Contest::target)};
+}
+
+// The write applied to its ancestor, if a three-way merge can decide the contests.
+std::optional<Register> edit_for_merge(const Situation& s, const std::vector<Contest>& contests) {
+  const Register* const ancestor = register_in(s.standing.ancestor);
+  if (ancestor == nullptr || s.policy.strategy != Strategy::kMerge || is_patch_list(s.entry.op))
+    return std::nullopt;
+  const std::optional<Verdict> edited = edit_document(s.entry.op, *ancestor, s.author);
+  if (!edited || !edited->value) return std::nullopt;
+  const auto& value = std::get<Register>(*edited->value);
+  // A merge would overlook a target that is set to the value that it had in the ancestor.
+  constexpr auto kIndex = &PatchTargets::Target::index;
+  return std::ranges::includes(PatchTargets(s.entry.op, ancestor).changed_in(value),
+                               targets_of(contests), {}, kIndex, kIndex)
+             ? std::optional(value)
+             : std::nullopt;
+}
+
+// The policy decides the contests as it would a put. If the write loses, it still gets its other
+// targets, and under a rule of time those that it has written later than their rivals.
+Verdict settle_part(const Situation& s, const PatchTargets& targets, Register result,
+                    std::vector<Contest> contests) {
+  const PartWrite rival = strongest(contests | std::views::transform(&Contest::rival), s.policy);
+  const Record standing = as_written_by(*s.current(), rival);
+  const std::optional<Register> edited = edit_for_merge(s, contests);
+  Verdict verdict = settle_against(s, standing, edited ? *edited : result,
+                                   edited ? s.standing.ancestor : nullptr);
+  if (verdict.kind == Kind::kConflict && !edited) {
+    if (!verdict.rule.ends_with("keep"))
+      std::erase_if(contests, [&](const Contest& one) {
+        const Stamp ours{s.author.hlc, s.author.agent};
+        return !too_close(ours, stamp_of(one.rival), s.policy.conflict_window_millis) &&
+               (ours > stamp_of(one.rival)) == later_write_wins(s.policy);
+      });
+    const std::string lost = first_of(targets.pointers(targets_of(contests)));
+    std::optional<Register> rest = targets.without(targets_of(contests), result);
+    if (rest && *rest != *register_in(s.current())) {
+      verdict = Verdict::applies(*std::move(rest), fmt::format("patch({})", verdict.rule));
+      verdict.conflict = ConflictKind::kFieldConflict;
+      verdict.text = fmt::format("applied in part: {} changed the same fields, which were kept: {}",
+                                 concurrent_writer(standing, s.author), lost);
+    } else if (verdict.reason == Reason::kBaseLost) {
+      verdict.reason = Reason::kNone;
+      verdict.text = fmt::format("'{}' was written concurrently by {}; both changed {}",
+                                 s.entry.key.value(), concurrent_change(standing, s.author), lost);
+    }
   }
   verdict.merged = verdict.kind == Kind::kApply;
-  verdict.weighed = merges && verdict.kind != Kind::kPark ? *edited : std::move(result);
+  verdict.weighed = edited && verdict.kind != Kind::kPark ? *edited : std::move(result);
+  verdict.rival = rival;
   return verdict;
+}
+
+// The hashes also show that an earlier write of the author was refused.
+bool misses_position(const Situation& s, const PatchTargets& targets) {
+  if (const auto hashes = s.entry.base.targets(); !hashes.empty())
+    return targets.misses_position({hashes.begin(), hashes.end()});
+  return std::ranges::any_of(targets.indexed_arrays(), [&](const PartPath& array) {
+    return !missed_writes(*s.current(), array, s.author).empty();
+  });
 }
 
 // If the author has missed a change, the result is a value that nobody has seen.
@@ -326,29 +385,21 @@ std::optional<Verdict> judge_document(const Situation& s, bool expected) {
   std::optional<Verdict> verdict = edit_value(s.entry.op, s.target(), s.author);
   if (!verdict) return verdict;
   if (verdict->kind == Kind::kApply) verdict->merged = s.concurrent();
-  const BaseDetails& base = s.entry.base;
-  const auto* patch = std::get_if<PatchOp>(&s.entry.op);
-  // Without a replica or the document, a connected writer's field acts on the latest value.
-  const bool acts_on_latest =
-      patch == nullptr && base.online && !base.given && base.targets.empty();
-  const bool may_overlap = s.concurrent() && !acts_on_latest;
-  // Positions also move if an earlier write of the author was refused.
-  const bool has_positions =
-      patch != nullptr && !base.targets.empty() && patch_form_of(patch->text) == PatchForm::kList;
-  if (expected || !replaces_part(s.entry.op) || !(may_overlap || has_positions)) return verdict;
+  if (expected || !replaces_part(s.entry.op) ||
+      (s.entry.base.targets().empty() && missed_writes(*s.current(), {}, s.author).empty()))
+    return verdict;
   const PatchTargets targets(s.entry.op, register_in(s.current()));
-  const std::vector<std::uint64_t> seen = targets_seen(s);
-  if (targets.misses_position(seen))
+  if (misses_position(s, targets))
     return Verdict::conflicts(
         ConflictKind::kFieldConflict,
         fmt::format("the patch names a position in an array of '{}' that has changed since; read "
                     "the key and write again",
                     s.entry.key.value()));
-  if (verdict->kind != Kind::kApply || !may_overlap) return verdict;
+  if (verdict->kind != Kind::kApply) return verdict;
   const auto& result = std::get<Register>(*verdict->value);
-  PatchTargets::Contested contested = targets.contested(seen, result);
-  return contested.pointers.empty() ? *std::move(verdict)
-                                    : settle_part(s, result, std::move(contested));
+  std::vector<Contest> contests = find_contests(s, targets, result);
+  return contests.empty() ? *std::move(verdict)
+                          : settle_part(s, targets, result, std::move(contests));
 }
 
 // A patch that creates its key is a put.
@@ -388,9 +439,9 @@ bool adds_to_document(const Op& op, const Record* record) {
 }
 
 bool edits_other_value(const Entry& entry, const Record* record) {
-  if (entry.base.of_document) return record == nullptr || !record->live();
+  if (entry.base.of_document()) return record == nullptr || !record->live();
   const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
-  const Revision counted_at = entry.base.counted_at;
+  const Revision counted_at = entry.base.counted_at();
   if (edit == nullptr || !counted_at) return false;
   if (record != nullptr && record->live() && record->version <= counted_at) return false;
   const Sequence* const sequence = sequence_in(value_at(record, field_path(entry.op), edit->type));

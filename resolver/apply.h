@@ -8,8 +8,8 @@
 //     register         | fww conflict  | resolver/concurrent.h
 //   operations of the  | merge         | merge, each by the rule of its type, see
 //     other types      |               | crdt/rules/merge_type.h
-//   patch, put or      | applies       | targets that nobody else changed apply, and the policy
-//     removal of a     |               | decides the others, see resolver/patch_targets.h
+//   patch, put or      | applies       | targets that nobody else has dated apply, and the policy
+//     removal of a     |               | decides the others, see resolver/part_dating.h
 //     JSON field       |               |
 //   delete of another  | applies       | conflict delete_update: nobody's unseen work is dropped
 //     type             |               |

@@ -42,7 +42,7 @@ void OwnView::apply(const AgentId& agent, const Key& key, const Mutation& write,
     if (entry.key != key) continue;
     Author author = own_author(agent, write, entry);
     // The replica may still lack an own commit that the edit counts on.
-    if (author.seen >= entry.base.counted_at && edits_other_value(entry, shown.committed.get()))
+    if (author.seen >= entry.base.counted_at() && edits_other_value(entry, shown.committed.get()))
       continue;
     // Otherwise a sequence would check each chunk that has edits of several incarnations.
     if (is_edit(entry.op) && (!shown.committed || shown.committed->version <= author.seen) &&

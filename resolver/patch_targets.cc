@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/json/json_pointer.h"
 #include "base/overload.h"
+#include "resolver/update.h"
 
 namespace waggle {
 namespace {
@@ -31,7 +32,19 @@ void copy_target(const Json& from, std::span<const std::string> path, Json& into
   }
 }
 
+PartPath part_at(const std::vector<std::string>& path, std::size_t depth) {
+  PartPath part;
+  for (const std::string& name : std::span(path).first(std::min(depth, kJsonNestingMax)))
+    part = part_below(std::move(part), name);
+  return part;
+}
+
 }  // namespace
+
+bool is_patch_list(const Op& op) {
+  const auto* patch = std::get_if<PatchOp>(&op);
+  return patch != nullptr && patch_form_of(patch->text) == PatchForm::kList;
+}
 
 bool replaces_part(const Op& op) {
   return std::holds_alternative<PatchOp>(op) ||
@@ -56,7 +69,10 @@ void PatchTargets::add_patch(const PatchOp& patch) {
     Path root;
     std::size_t bytes = 0;
     add_members(changes, root, 0, bytes);
-    if (bytes > kTargetBytesMax) paths_ = {Path()};
+    if (bytes > kTargetBytesMax) {
+      paths_ = {Path()};
+      unwritten_.clear();
+    }
   }
 }
 
@@ -65,6 +81,7 @@ void PatchTargets::add_members(const Json& patch, Path& path, std::size_t path_b
   if (all_bytes > kTargetBytesMax) return;
   if (patch.object() == nullptr || (patch.object()->empty() && !path.empty())) {
     all_bytes += path_bytes;
+    if (patch.object() != nullptr) unwritten_.insert(paths_.size());
     return paths_.push_back(path);
   }
   for (const auto& [name, member] : *patch.object()) {
@@ -75,11 +92,13 @@ void PatchTargets::add_members(const Json& patch, Path& path, std::size_t path_b
 }
 
 void PatchTargets::add_operation(const Json& operation) {
-  if (const Json* verb = operation.find("op"); verb == nullptr || *verb == "test") return;
+  const Json* const verb = operation.find("op");
+  if (verb == nullptr || *verb == "test") return;
   for (const char* name : {"path", "from"})
     if (const Json* pointer = operation.find(name);
         pointer != nullptr && pointer->text() != nullptr)
       paths_.push_back(parse_json_pointer(*pointer->text()).value_or(Path()));
+  if (*verb == "copy" && !paths_.empty()) unwritten_.insert(paths_.size() - 1);
 }
 
 PatchTargets::Found PatchTargets::find(const Json& document, const Path& path) const {
@@ -119,36 +138,61 @@ std::uint64_t PatchTargets::digest() const {
   return hash128(text).low | 1U;
 }
 
+bool PatchTargets::is_position(const Path& path) const {
+  const auto [value, depth] = find(document_, path);
+  return is_list_ && value != nullptr && value->array() != nullptr && depth < path.size();
+}
+
 bool PatchTargets::misses_position(const std::vector<std::uint64_t>& seen) const {
-  if (!is_list_) return false;
-  for (std::size_t i = 0; i < paths_.size(); ++i) {
-    const auto [value, depth] = find(document_, paths_[i]);
-    if (value != nullptr && value->array() != nullptr && depth < paths_[i].size() &&
-        (i >= seen.size() || seen[i] != hashes_[i]))
-      return true;
-  }
+  for (std::size_t i = 0; i < paths_.size(); ++i)
+    if (is_position(paths_[i]) && (i >= seen.size() || seen[i] != hashes_[i])) return true;
   return false;
 }
 
-PatchTargets::Contested PatchTargets::contested(const std::vector<std::uint64_t>& seen,
-                                                const Register& result) const {
-  Contested found;
-  if (hashes_ == seen) return found;
-  Json rest = document_of(&result);
-  const std::vector<std::uint64_t> after = hashes_in(rest);
-  const Json* restored = nullptr;
+std::vector<PartPath> PatchTargets::indexed_arrays() const {
+  std::set<PartPath> arrays;
+  for (const Path& path : paths_)
+    if (is_position(path)) arrays.insert(part_at(path, find(document_, path).depth));
+  return {arrays.begin(), arrays.end()};
+}
+
+std::vector<PartPath> PatchTargets::named_parts() const {
+  std::set<PartPath> parts;
+  for (std::size_t i = 0; i < paths_.size(); ++i)
+    if (!unwritten_.contains(i)) parts.insert(part_at(paths_[i], paths_[i].size()));
+  return {parts.begin(), parts.end()};
+}
+
+std::vector<PatchTargets::Target> PatchTargets::changed_in(const Register& result) const {
+  const std::vector<std::uint64_t> after = hashes_in(document_of(&result));
+  std::vector<Target> targets;
+  std::set<const Json*> values;  // several paths can end at the same one
   for (std::size_t i = 0; i < paths_.size(); ++i) {
-    if ((i < seen.size() && seen[i] == hashes_[i]) || hashes_[i] == after[i]) continue;
-    // Consecutive paths can end at the same value.
-    const Json* const value = find(document_, paths_[i]).value;
-    if (value != nullptr && value == std::exchange(restored, value)) continue;
-    std::string& pointer = found.pointers.emplace_back();
-    for (const std::string& name : paths_[i]) pointer = json_pointer_below(pointer, name);
-    if (!is_list_) copy_target(document_, paths_[i], rest);
+    const auto [value, depth] = find(document_, paths_[i]);
+    if (hashes_[i] == after[i] || (value != nullptr && !values.insert(value).second)) continue;
+    targets.push_back(
+        {i, part_at(paths_[i], value != nullptr ? depth : paths_[i].size()), value != nullptr});
   }
-  std::ranges::sort(found.pointers);
-  if (!is_list_ && !found.pointers.empty()) found.rest = {result.content, rest.canonical()};
-  return found;
+  return targets;
+}
+
+std::vector<std::string> PatchTargets::pointers(const std::vector<Target>& targets) const {
+  std::vector<std::string> all;
+  for (const Target& target : targets) {
+    std::string& pointer = all.emplace_back();
+    for (const std::string& name : paths_[target.index])
+      pointer = json_pointer_below(pointer, name);
+  }
+  std::ranges::sort(all);
+  return all;
+}
+
+std::optional<Register> PatchTargets::without(const std::vector<Target>& targets,
+                                              const Register& result) const {
+  if (is_list_) return std::nullopt;
+  Json rest = document_of(&result);
+  for (const Target& target : targets) copy_target(document_, paths_[target.index], rest);
+  return Register{result.content, rest.canonical()};
 }
 
 }  // namespace waggle

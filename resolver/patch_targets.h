@@ -1,24 +1,28 @@
 #pragma once
 
-// The parts of a JSON document that a patch, or a put or removal of a field, replaces. Comparing
-// them with what the writer saw finds a conflict without the ancestor.
+// The parts of a JSON document that a patch, or a put or removal of a field, replaces. Their hashes
+// tell whether a position in an array still means what its writer saw.
 //
 // A target is a path of member names. If the path meets a value that is not an object, that whole
 // value is the target, so an array stands for all of its positions.
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/json/json_document.h"
 #include "crdt/op.h"
+#include "crdt/part_dates.h"
 #include "crdt/small_types.h"
 
 namespace waggle {
 
 // True for a patch, and for a put or removal of a field.
 [[nodiscard]] bool replaces_part(const Op& op);
+// True for a JSON Patch, which alone can name positions.
+[[nodiscard]] bool is_patch_list(const Op& op);
 
 class PatchTargets {
  public:
@@ -30,15 +34,23 @@ class PatchTargets {
   [[nodiscard]] std::uint64_t digest() const;
   // True if the operation names a position in an array whose hash is not the one in `seen`.
   [[nodiscard]] bool misses_position(const std::vector<std::uint64_t>& seen) const;
+  // The arrays in which it names a position.
+  [[nodiscard]] std::vector<PartPath> indexed_arrays() const;
+  // What it writes, whatever the document holds. Sorted, and each only once.
+  [[nodiscard]] std::vector<PartPath> named_parts() const;
 
-  struct Contested {
-    std::vector<std::string> pointers;  // sorted
-    // The result without its changes of them. Empty for a list of operations, which is atomic.
-    std::optional<Register> rest;
+  struct Target {
+    std::size_t index;
+    PartPath part;
+    bool exists;
   };
-  // The targets that differ both from `seen` and from the operation's `result`.
-  [[nodiscard]] Contested contested(const std::vector<std::uint64_t>& seen,
-                                    const Register& result) const;
+  // The targets that have another value in the operation's `result`.
+  [[nodiscard]] std::vector<Target> changed_in(const Register& result) const;
+  // Sorted.
+  [[nodiscard]] std::vector<std::string> pointers(const std::vector<Target>& targets) const;
+  // The result without its changes of these. Nothing for a JSON Patch, which is atomic.
+  [[nodiscard]] std::optional<Register> without(const std::vector<Target>& targets,
+                                                const Register& result) const;
 
  private:
   using Path = std::vector<std::string>;
@@ -51,10 +63,12 @@ class PatchTargets {
   void add_members(const Json& patch, Path& path, std::size_t path_bytes, std::size_t& all_bytes);
   void add_operation(const Json& operation);
   [[nodiscard]] Found find(const Json& document, const Path& path) const;
+  [[nodiscard]] bool is_position(const Path& path) const;
   [[nodiscard]] std::vector<std::uint64_t> hashes_in(const Json& document) const;
 
   Json document_;
   std::vector<Path> paths_;
+  std::set<std::size_t> unwritten_;  // the paths that it only copies from, or only creates
   std::vector<std::uint64_t> hashes_;
   bool is_list_ = false;
 };

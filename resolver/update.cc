@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
+#include "base/limits.h"
 #include "protocol/values/detached.h"
 #include "resolver/json/json_patch.h"
 #include "resolver/patch_targets.h"
@@ -95,8 +96,27 @@ Result<std::vector<Entry>> patch_entries(Entry entry, const Record* standing,
   Result<Op> op = patch_op(standing, path, patch);
   if (!op) return std::unexpected(std::move(op.error()));
   entry.op = *std::move(op);
-  entry.base.targets = PatchTargets(PatchOp{patch}, document_at(standing, path)).hashes();
+  entry.base.subject = BaseDetails::DocumentPart{
+      .targets = PatchTargets(PatchOp{patch}, document_at(standing, path)).hashes()};
   return std::vector{std::move(entry)};
+}
+
+UpdateCommand patch_command(const Entry& entry, const std::string& patch, bool retry) {
+  UpdateCommand command{
+      .request = {},
+      .key = entry.key,
+      .make = [entry, patch](const Record* now) { return patch_entries(entry, now, patch); },
+      .retry = retry,
+      .patch = patch};
+  if (field_path(entry.op).empty() && patch.size() <= limits::kValueBytes &&
+      !entry.key.value().starts_with('~') &&
+      (retry || std::holds_alternative<std::monostate>(entry.expect))) {
+    auto whole = std::make_shared<Entry>(entry);
+    whole->op = PatchOp{patch};
+    whole->expect = {};
+    command.as_patch = std::move(whole);
+  }
+  return command;
 }
 
 }  // namespace waggle

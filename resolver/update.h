@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "crdt/op.h"
 #include "crdt/value.h"
+#include "protocol/calls/writes.h"
 #include "protocol/values/record.h"
 #include "protocol/writes/mutation.h"
 
@@ -43,5 +44,7 @@ enum class PatchForm : std::uint8_t {
 // `entry` with that put at its field path, and with the hashes of the patch's targets.
 [[nodiscard]] Result<std::vector<Entry>> patch_entries(Entry entry, const Record* standing,
                                                        const std::string& patch);
+// Patches the key or field of `entry`. With `retry`, its condition is not the application's.
+[[nodiscard]] UpdateCommand patch_command(const Entry& entry, const std::string& patch, bool retry);
 
 }  // namespace waggle

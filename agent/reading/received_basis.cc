@@ -6,6 +6,7 @@
 #include "agent/reading/received_versions.h"
 #include "base/check.h"
 #include "resolver/apply.h"
+#include "resolver/patch_targets.h"
 #include "resolver/update.h"
 
 namespace waggle::agent_core {
@@ -167,7 +168,9 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
       {current.seen.epoch, received->seen.revision}, received->absent, true, received->undone};
   if (follower_.covers(entry.key)) {
     basis.seen.revision = std::min(basis.seen.revision, current.seen.revision);
-    basis.absent = !held && (received->absent || unconditional);
+    // Whoever has created the document since has not removed the members that it lacks.
+    const bool adds_part = unconditional && register_in(held.get()) && replaces_part(entry.op);
+    basis.absent = held ? received->absent && adds_part : received->absent || unconditional;
   } else if (unconditional && received->reads == 0) {
     basis.absent = true;
   }
@@ -182,6 +185,14 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   if (received->last_put.incarnation == view_.outbox().incarnation())
     basis.own_put = received->last_put.seq;
   return basis;
+}
+
+std::optional<Basis> ReceivedVersions::part_basis(const Entry& entry) const {
+  const Basis basis = received_basis(entry);
+  const Received* const received = basis.behind ? find(entry) : nullptr;
+  // Otherwise the agent could not tell its own earlier changes from those of others.
+  return received != nullptr && !received->offered && !received->undone ? std::optional(basis)
+                                                                        : std::nullopt;
 }
 
 RecordPtr ReceivedVersions::received_document(const Entry& entry) const {

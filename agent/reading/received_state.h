@@ -43,6 +43,7 @@ struct ReceivedState {
   bool absent = false;
   bool undone = false;
   bool ambiguous = false;  // see ReceivedVersions::is_ambiguous()
+  bool offered = false;    // since it was read
   bool recalled = false;   // from EarlierVersionStore, so it counts only for `if_unchanged`
   std::vector<std::string> field = {};  // if only this field was read
   // The earlier states, newest first. They count for other fields, or if a read is taken back.

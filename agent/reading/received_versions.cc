@@ -35,7 +35,12 @@ ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Fo
       view_(view),
       values_(view.replica(), [&follower](const Key& key) { return follower.covers(key); }),
       earlier_(step, view.replica().cursor()),
+      callers_(step, view),
       prune_at_(kAbsentKeysKept) {
+  callers_.received_version = [this](const Key& key) {
+    const KnownVersion known = known_version(key);
+    return known.received ? std::optional(known.version) : std::nullopt;
+  };
   step.add_filter(*this);
 }
 
@@ -182,7 +187,8 @@ void ReceivedVersions::tick() {
     listings_.front().replaced = decltype(Listing::replaced)();
 }
 
-void ReceivedVersions::note_listing(const Listed& range) {
+void ReceivedVersions::note_listing(const Listed& range, CallerId caller) {
+  callers_.note_listing(caller, range);
   on_listed(range);
   earlier_.save_floor({range.at, true});
   Listing listing{
@@ -249,9 +255,11 @@ void ReceivedVersions::take_back(const UnreceivedListing& note) {
 }
 
 void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& done) {
+  for (const Change& change : done.changes) callers_.note_read(command.caller, change.key);
   if (command.keys.empty() && done.at.epoch)
     note_listing({command.scan(), done.more ? std::optional(done.changes.back().key) : std::nullopt,
-                  done.at});
+                  done.at},
+                 command.caller);
   for (const Change& change : done.changes) {
     listener_(change.key, Reception::kView, {}, command.field);
     remember_view(change.key, change.record ? change.record->version : done.at.revision,
@@ -297,7 +305,7 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as, const Pat
 void ReceivedVersions::note(const ReceivedCommand& command) {
   for (const ReceivedCommand::Item& item : command.items) {
     if (item.note)
-      apply_note(*item.note, item.at.revision);
+      apply_note(*item.note, item.at.revision, item.caller);
     else if (item.key.empty() && !is_undone(item))
       on_own_commit(item.at.revision);
     else if (!item.key.empty() && tracks(item.key))
@@ -314,6 +322,10 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
       known->second.seen.revision > seen.revision)
     return;
   const bool is_new = known == keys_.end() || known->second.seen.revision < seen.revision;
+  if (is_own_write)
+    callers_.note_write(item.caller, {key, {}, item.absent ? Op(DeleteOp{}) : Op(PutOp{}), {}});
+  else
+    callers_.note_read(item.caller, key, item.absent ? Revision() : item.at.revision);
   if (item.if_newer && !is_new) return;
   // A direct read follows the outcomes of the writes before it, even if those made no revision.
   listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision,
@@ -349,11 +361,11 @@ bool ReceivedVersions::is_undone(const ReceivedCommand::Item& item) const {
   return item.at.epoch && item.at.revision > link_.end_of(item.at.epoch);
 }
 
-void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
+void ReceivedVersions::apply_note(ReceivedNote note, Revision at, CallerId caller) {
   const Epoch epoch = view_.replica().cursor().epoch;
   if (auto* listed = std::get_if<Listed>(&note)) {
     if (!listed->at.epoch) listed->at.epoch = epoch;
-    if (epoch && listed->at.epoch == epoch) note_listing(*listed);
+    if (epoch && listed->at.epoch == epoch) note_listing(*listed, caller);
   } else if (const auto* unread = std::get_if<UnreceivedKey>(&note)) {
     take_back(*unread, at);
   } else if (const auto* unlisted = std::get_if<UnreceivedListing>(&note)) {

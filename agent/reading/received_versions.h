@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "agent/following/follower.h"
+#include "agent/reading/caller_reads.h"
 #include "agent/reading/earlier_versions.h"
 #include "agent/reading/kept_values.h"
 #include "agent/reading/received_state.h"
@@ -95,12 +96,14 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void note_derived(const Mutation& mutation, const Entry& entry, const Record* base);
   // For any write. Keeps the received document as the application knows it.
   void edit_document(const Mutation& mutation, const Entry& entry);
-  // For an offer, of which the agent cannot tell what it makes of the document.
-  void forget_document(const Key& key);
+  // The agent cannot tell what an offer makes of a document.
+  void note_offer(const Key& key);
   void note_renumbered(const OwnThrough& old, const Mutation& mutation);
 
   // For a value or a position that the application has chosen.
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
+  // For a patch. Nothing if it acts on the view.
+  [[nodiscard]] std::optional<Basis> part_basis(const Entry& entry) const;
   // The JSON to which a change of a part refers. Null if that is the view, or is no longer kept.
   [[nodiscard]] RecordPtr received_document(const Entry& entry) const;
   // For the positions of an edit; see BaseDetails.
@@ -115,6 +118,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] std::optional<Revision> tree_read_at(const Key& key) const;
   // The recent commits that were made for the application, but have another writer.
   [[nodiscard]] const std::set<Revision>& own_commits() const { return own_commits_; }
+
+  [[nodiscard]] CallerReads& callers() { return callers_; }
 
   void start() override;
   void tick() override;
@@ -177,8 +182,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // called where there is none.
   void replace_document(const Key& key, const Op& op, bool creates, const auto& replacement);
   static void mark_derived(Received& received, const OwnThrough& write);
-  void apply_note(ReceivedNote note, Revision at);
-  void note_listing(const Listed& range);
+  void apply_note(ReceivedNote note, Revision at, CallerId caller);
+  void note_listing(const Listed& range, CallerId caller);
   void take_back(const UnreceivedKey& note, Revision read_as);
   void take_back(const UnreceivedListing& note);
   Received& add(const Key& key);
@@ -202,6 +207,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   Epoch held_epoch_;  // of the replica when the session began
   KeptValues values_;
   EarlierVersionStore earlier_;
+  CallerReads callers_;
   std::size_t prune_at_;
   std::size_t added_key_bytes_ = 0;  // since the last pruning
   Instant prune_by_ = Instant::never();

@@ -62,7 +62,7 @@ void ReceivedVersions::note_commit(const Entry& entry, Revision at, Received& re
     if (at <= state->seen.revision) continue;
     state->version = std::max(state->version, at);
     // An edit that has passed the check of its base shows that the value is still the same one.
-    const bool confirms = is_edit(entry.op) && entry.base.counted_at;
+    const bool confirms = is_edit(entry.op) && entry.base.counted_at();
     if (path.empty() && is_edit(entry.op) && (confirms || !state->units_at)) state->units_at = at;
     const bool removes = is_removal(entry.op);
     if (!state->units_at || !(removes || (confirms && !path.empty()))) continue;
@@ -95,7 +95,7 @@ bool ReceivedVersions::filter(Delivery& delivery) {
       settled->takes_in_unseen = true;
     if (!overwrites(entry.op) || !write->is_chosen()) {
       const bool missed_nothing = (is_condition(entry) && write->is_chosen()) ||
-                                  overwrites(entry.op) || entry.base.of_document ||
+                                  overwrites(entry.op) || entry.base.of_document() ||
                                   std::holds_alternative<PatchOp>(entry.op);
       // Otherwise only a later put, which may yet be refused, has made the key known.
       const bool is_received = received.read_as || received.recalled;
@@ -143,7 +143,7 @@ void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome
   received.version = outcome.changed ? outcome.revision : Revision();
   received.absent = std::holds_alternative<DeleteOp>(entry.op);
   received.first_field_write = {};
-  received.undone = false;
+  received.undone = received.offered = false;
   received.units_at = {};
   if (register_in(received.collection.lock().get()) == nullptr) received.collection.reset();
   received.field_units_at.clear();
@@ -244,7 +244,8 @@ void ReceivedVersions::edit_document(const Mutation& mutation, const Entry& entr
   });
 }
 
-void ReceivedVersions::forget_document(const Key& key) {
+void ReceivedVersions::note_offer(const Key& key) {
+  if (const auto found = keys_.find(key); found != keys_.end()) found->second.offered = true;
   replace_document(key, DeleteOp{}, false, [](const RecordPtr&) { return nullptr; });
 }
 

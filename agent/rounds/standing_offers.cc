@@ -25,7 +25,7 @@ StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& rep
 }
 
 Status StandingOffers::add(const Key& key, Offer offer) {
-  received_.forget_document(key);
+  received_.note_offer(key);
   if (offers_.size() >= limits::kOffersPerAgent ||
       bytes_ + key.value().size() + offer.bytes() > limits::kOfferBytes)
     forget_withdrawn(Instant::never());
@@ -128,7 +128,7 @@ StandingOffers::Unread* StandingOffers::find_unread(const Key& key) {
 }
 
 void StandingOffers::note_outcome(const OfferOutcome& outcome) {
-  if (outcome.took || outcome.fate == OfferFate::kMerged) received_.forget_document(outcome.key);
+  if (outcome.took || outcome.fate == OfferFate::kMerged) received_.note_offer(outcome.key);
   if (outcome.fate != OfferFate::kTaken) return;
   if (const Unread* unread = find_unread(outcome.key); unread != nullptr && !unread->edited)
     received_.note_taken(outcome.key, outcome.version);

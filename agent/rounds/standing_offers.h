@@ -47,7 +47,7 @@ class StandingOffers final : public Component {
   [[nodiscard]] Held* find(const Key& key);
   [[nodiscard]] std::map<Key, Held>& all() { return offers_; }
 
-  // The application puts or deletes the key. Returns BaseDetails::after_offer.
+  // The application puts or deletes the key. Returns Overwrite::after_offer.
   [[nodiscard]] Hlc supersede(const Key& key);
   // Ends an offer without asking the coordinator.
   void end(const Key& key, OfferFate fate);

@@ -464,8 +464,9 @@ void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&
     line.last = line.last.next();
     renamed[{old, mutation.seq}] = line.last;
     for (Entry& entry : mutation.entries) {
-      const auto put = renamed.find({old, entry.base.own_put});
-      entry.base.own_put = put != renamed.end() ? put->second : Seq();
+      const auto put = renamed.find({old, entry.base.own_put()});
+      if (auto* overwrite = std::get_if<BaseDetails::Overwrite>(&entry.base.subject))
+        overwrite->own_put = put != renamed.end() ? put->second : Seq();
       auto* mine = std::get_if<ExpectMine>(&entry.expect);
       if (mine == nullptr) continue;
       const auto now = renamed.find({old, mine->seq});

@@ -42,7 +42,7 @@ using Remake = std::shared_ptr<const std::function<Result<std::vector<Entry>>(co
 
 // What an agent that applies a patch itself needs to find and settle a conflict.
 struct AppliedPatch {
-  std::vector<std::uint64_t> targets;  // see BaseDetails
+  std::vector<std::uint64_t> targets;  // see PatchTargets::hashes()
   bool is_list = false;
   // The write's first timestamp and base, once it has been applied to a newer value.
   Hlc made_at = {};

@@ -13,6 +13,7 @@
 #include "features/tree/rules.h"
 #include "protocol/keys/tree_keys.h"
 #include "protocol/writes/shape.h"
+#include "resolver/apply.h"
 #include "resolver/own_view.h"
 #include "resolver/patch_targets.h"
 #include "resolver/returned_value.h"
@@ -70,7 +71,7 @@ Result<Entry> patch_again(const Pending& write, const Entry& entry, const Record
 // True if `again` may replace something in `actual` that the patch was not made for.
 bool is_contested(const Pending& write, const Entry& again, const Register* actual) {
   if (actual != nullptr && register_in(again.op) == *actual) return false;
-  if (write.remake) return again.base.targets != write.applied.targets;
+  if (write.remake) return !std::ranges::equal(again.base.targets(), write.applied.targets);
   const PatchOp patch{write.intent.patch};
   const PatchTargets targets(patch, actual);
   const std::uint64_t replaced = write.intent.replaced;
@@ -238,7 +239,8 @@ void Rebuilder::Pass::keep(Pending& write) {
       continue;
     exclude_own_writes(*state.rebased_from, rebuilt.context.own_through);
     if (overwrites(entry.op) && mutation.incarnation == state.rebased_from->incarnation)
-      entry.base.own_put = std::exchange(state.last_put, mutation.seq);
+      entry.base.describe({std::exchange(state.last_put, mutation.seq), entry.base.after_offer()},
+                          {}, {});
   }
   const bool changed = rebuilt != mutation;
   // The positions of an edit need all own writes in the context.
@@ -311,6 +313,10 @@ void Rebuilder::Pass::replace(Pending& write, Mutation rebuilt) {
 bool Rebuilder::Pass::rebuild(Pending& write, Entry& entry, KeyState& state) {
   const bool edit = has_positions(write.mutation, entry) && state.moved;
   if (!edit && !is_computed(write.mutation, entry)) return true;
+  // The coordinator refuses it, and names the cause.
+  if (edit && !state.unknown && state.at >= entry.base.counted_at() &&
+      edits_other_value(entry, state.committed.get()))
+    return true;
   if (state.unknown || write.rebuilds >= state.rebuilds_max) return false;
   if (!edit) return rebuild_patch(write, entry, state);
   // The view had lost the refused write already, so the writer may not have counted on it.

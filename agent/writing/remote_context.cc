@@ -33,11 +33,11 @@ Status set_remote_context(const RemoteCall& call, const SessionLink& link, const
         entry.base.given ? !*entry.base.given : base.absent || (base.unread && grows(entry.op));
     context.seen = std::min(context.seen, seen);
     if (entry.base.given) continue;
-    if (base.counted && has_positions) entry.base.counted_at = seen;
-    if (!base.document) continue;
-    entry.base.of_document = !std::holds_alternative<PutOp>(entry.op) && grows(entry.op);
-    if (replaces_part(entry.op))
-      entry.base.targets = PatchTargets(entry.op, &*base.document).hashes();
+    BaseDetails::DocumentPart part;
+    part.existed = base.document && !std::holds_alternative<PutOp>(entry.op) && grows(entry.op);
+    if (base.document && is_patch_list(entry.op))
+      part.targets = PatchTargets(entry.op, &*base.document).hashes();
+    entry.base.describe({}, std::move(part), {base.counted && has_positions ? seen : Revision()});
   }
   return {};
 }

@@ -140,7 +140,7 @@ Cursor newest_base(const Mutation& write) {
   Cursor newest{write.context.epoch, std::max(write.context.seen, write.context.heard)};
   for (const Entry& entry : write.entries) {
     newest.revision =
-        std::max({newest.revision, revision_seen(write, entry), entry.base.counted_at});
+        std::max({newest.revision, revision_seen(write, entry), entry.base.counted_at()});
     for (const Dependency& one : entry.dependencies)
       newest.revision = std::max(newest.revision, one.version);
     // The condition of a message only keeps it from being stored as an ordinary key.
@@ -161,10 +161,9 @@ Obstacle rebase(Mutation& write, const Cursor& shared) {
     entry.seen = std::min(entry.seen, shared.revision);
     BaseDetails& base = entry.base;
     if (base.given) base.given = std::min(*base.given, shared.revision);
-    if (is_lost(base.counted_at)) base.counted_at = {};
-    base.own_put = {};
+    if (is_lost(base.counted_at()) || std::holds_alternative<BaseDetails::Overwrite>(base.subject))
+      base.subject = {};
     base.online = false;
-    base.after_offer = {};
     const auto* expected = std::get_if<ExpectVersion>(&entry.expect);
     if ((expected != nullptr && is_lost(expected->version) && !is_own_key(entry.key.value())) ||
         std::ranges::any_of(entry.dependencies, is_lost, &Dependency::version))

@@ -188,8 +188,9 @@ Mutation Submitter::outgoing(const Pending& pending) {
   for (Entry& entry : mutation.entries) {
     if (pending.made_in != link_.session()) entry.base.online = false;
     // The id of an earlier process's offer must not supersede the offers of this one.
-    if (pending.call == 0 || mutation.resends)
-      entry.base.after_offer = std::min(entry.base.after_offer, Hlc{1});
+    if (auto* overwrite = std::get_if<BaseDetails::Overwrite>(&entry.base.subject);
+        overwrite != nullptr && (pending.call == 0 || mutation.resends))
+      overwrite->after_offer = std::min(overwrite->after_offer, Hlc{1});
   }
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has

@@ -30,7 +30,8 @@ WriteOptions options_for(const UpdateCommand& command, std::vector<Entry>& entri
   options.kind = MutationKind::kComputed;
   if (entries.size() != 1 || (command.patch.empty() && !command.retry)) return options;
   Entry& entry = entries.front();
-  options.applied.targets = std::exchange(entry.base.targets, {});
+  options.applied.targets.assign_range(entry.base.targets());
+  entry.base.subject = {};
   options.applied.is_list = patch_form_of(command.patch) == PatchForm::kList;
   options.remake = std::make_shared<Remake::element_type>(command.make);
   if (put_in(entry)->content != ContentType::kSealed) options.intent.patch = command.patch;
@@ -42,28 +43,28 @@ WriteOptions options_for(const UpdateCommand& command, std::vector<Entry>& entri
   return options;
 }
 
-// The coordinator cannot read a sealed value or sign one.
-bool is_sent_as_patch(const UpdateCommand& command, const Entry& entry, bool signs) {
-  const auto* put = std::get_if<PutOp>(&entry.op);
-  return !command.patch.empty() && command.patch.size() <= limits::kValueBytes && !signs &&
-         put != nullptr && put->content == ContentType::kJson &&
-         !entry.key.value().starts_with('~') &&
-         (command.retry || std::holds_alternative<std::monostate>(entry.expect));
+WriteCommand write_of(const UpdateCommand& command, std::vector<Entry> entries) {
+  return {.request = command.request,
+          .entries = std::move(entries),
+          .fence = command.fence,
+          .attempt = command.attempt,
+          .remote = command.remote,
+          .caller = command.caller};
 }
 
-// If the patch's targets have changed since the application received them, it refers to that
-// version. Returns nothing if the view serves as well.
-std::optional<Basis> refer_to_received(Entry& entry, const ReceivedVersions& received) {
-  const Basis basis = received.received_basis(entry);
-  if (!basis.behind) return std::nullopt;
-  std::vector<std::uint64_t> seen;
-  if (const RecordPtr document = received.received_document(entry))
-    seen = PatchTargets(entry.op, register_in(document.get())).hashes();
-  else if (patch_form_of(std::get<PatchOp>(entry.op).text) == PatchForm::kMerge)
-    return std::nullopt;
-  if (seen == entry.base.targets) return std::nullopt;
-  entry.base.targets = std::move(seen);  // without any, the coordinator looks for the ancestor
-  return basis;
+// `document` is the view, or the record that was fetched for it.
+Status write_patch(const UpdateCommand& command, const RecordPtr& document, bool existed,
+                   const ReceivedVersions& received, WriteClient& writes) {
+  Entry entry = *command.as_patch;
+  WriteOptions options{
+      .derived = true, .basis = received.part_basis(entry), .fetched = command.fetched};
+  BaseDetails::DocumentPart part{existed};
+  if (const RecordPtr seen = options.basis ? received.received_document(entry) : document;
+      is_patch_list(entry.op) && register_in(seen.get()) != nullptr)
+    part.targets = PatchTargets(entry.op, register_in(seen.get())).hashes();
+  entry.base.describe({}, std::move(part), {});
+  if (!options.basis && command.fetched_at) options.basis = {*command.fetched_at, !document, true};
+  return writes.add(write_of(command, {std::move(entry)}), options);
 }
 
 }  // namespace
@@ -75,7 +76,16 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   const Key& key = command.key;
   const bool remote = writes.is_remote(key) && (command.appends || command.fetched_at);
   if (Status held = remote ? Status() : follower.check_held(key); !held) return held;
-  if (command.shows_value) received.note_read(key);
+  if (command.as_patch && !writes.must_sign(key)) {
+    const RecordPtr committed = remote ? command.fetched : follower.replica().find(key);
+    const RecordPtr document = remote ? command.fetched : view.expected(key);
+    const bool existed = register_in(committed.get()) && register_in(document.get());
+    return write_patch(command, document, existed, received, writes);
+  }
+  if (command.shows_value) {
+    received.callers().note_read(command.caller, key);
+    received.note_read(key);
+  }
   // The replica may have passed a patch that was overtaken, and that is about to be repeated.
   const Pending* in_doubt = command.retry && !remote ? view.outbox().in_doubt(key) : nullptr;
   if (in_doubt != nullptr && (!in_doubt->remake || in_doubt->void_write())) in_doubt = nullptr;
@@ -86,19 +96,11 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
     return failed(Code::kRejected, kOnlyWholeWrites);
   Result<std::vector<Entry>> entries = command.make(current.get());
   if (!entries) return std::unexpected(std::move(entries.error()));
-  const bool as_patch =
-      !entries->empty() && is_sent_as_patch(command, entries->front(), writes.must_sign(key));
-  if (as_patch) {
-    Entry& entry = entries->front();
-    entry.op = PatchOp{command.patch};
-    entry.expect = {};
-    entry.base.of_document =
-        !view.outbox().has_removal(key) &&
-        register_in(remote ? current.get() : follower.replica().find(key).get()) != nullptr;
-  }
+  if (!command.retry)
+    if (Status own = received.callers().check(command.caller, *entries); !own) return own;
   WriteOptions options = options_for(command, *entries, current.get());
-  const bool speculative = !as_patch && !remote &&
-                           (in_doubt != nullptr || !view.outbox().select<is_hidden>(key).empty());
+  const bool speculative =
+      !remote && (in_doubt != nullptr || !view.outbox().select<is_hidden>(key).empty());
   for (Entry& entry : *entries) {
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
                          !is_one_of<ExpectVersion, ExpectMine>(entry.expect);
@@ -120,9 +122,7 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   }
 
   // A condition that the application has asked for refers to what it last received.
-  if (auto earlier = as_patch ? refer_to_received(entries->front(), received) : std::nullopt) {
-    options.basis = earlier;
-  } else if (entries->size() == 1 && expects_unchanged(entries->front()) && !command.retry) {
+  if (entries->size() == 1 && expects_unchanged(entries->front()) && !command.retry) {
     if (const Basis basis = received.received_basis(entries->front()); basis.behind)
       options.basis = basis;
   } else if (remote && command.fetched_at) {
@@ -131,14 +131,7 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
     const Basis basis = received.received_basis(entries->front());
     options.basis = {basis.seen, true, basis.behind};
   }
-  return writes.add({command.request,
-                     *std::move(entries),
-                     {},
-                     command.fence,
-                     {},
-                     command.attempt,
-                     command.remote},
-                    options);
+  return writes.add(write_of(command, *std::move(entries)), options);
 }
 
 }  // namespace waggle::agent_core

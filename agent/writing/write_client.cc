@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/writing/remote_context.h"
+#include "base/check.h"
 #include "crdt/extensions.h"
 #include "features/claims/claim_record.h"
 #include "protocol/writes/shape.h"
@@ -45,6 +46,28 @@ bool has_room(const Outbox& outbox, std::size_t writes, std::size_t bytes) {
 bool is_unanswered(const Writer& writer, const Outbox& outbox) {
   const Pending* const write = outbox.find(writer.incarnation, writer.seq);
   return write != nullptr && !write->answered;
+}
+
+const WriteStart* start_of(const WriteCommand& command) {
+  return command.start && command.start->captured ? command.start.get() : nullptr;
+}
+
+// Null unless a remote application names the bases. A value that this agent has computed refers to
+// what this agent has read.
+const RemoteCall* naming_bases(const WriteCommand& command, const WriteOptions& options) {
+  return command.remote && command.remote->write.is_author &&
+                 options.kind != MutationKind::kComputed
+             ? command.remote.get()
+             : nullptr;
+}
+
+bool fits_its_base(const Entry& entry) {
+  const BaseDetails& base = entry.base;
+  if (std::holds_alternative<BaseDetails::Overwrite>(base.subject)) return overwrites(entry.op);
+  if (std::holds_alternative<BaseDetails::Positions>(base.subject))
+    return is_edit(entry.op) && !base.given;
+  return std::holds_alternative<std::monostate>(base.subject) ||
+         (!overwrites(entry.op) && (base.targets().empty() || is_patch_list(entry.op)));
 }
 
 // Decided once, so that later changes of the subscriptions do not alter what the write means.
@@ -100,31 +123,20 @@ void WriteClient::capture(WriteStart& start) {
 }
 
 void WriteClient::write(const WriteCommand& command, const WriteOptions& options) {
-  if (Status added = add(command, options); !added)
-    step_.fail(command.request, std::move(added.error()));
+  Status added =
+      options.derived ? Status() : received_.callers().check(command.caller, command.entries);
+  if (added) added = add(command, options);
+  if (!added) step_.fail(command.request, std::move(added.error()));
 }
 
 Status WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
-  // A value that this agent has computed refers to what this agent has read.
-  const RemoteCall* const based =
-      command.remote && command.remote->write.is_author && options.kind != MutationKind::kComputed
-          ? command.remote.get()
-          : nullptr;
-  if (Status valid = check(command.entries); !valid) return std::unexpected(valid.error());
+  if (Status valid = check(command.entries); !valid) return valid;
   if (!has_room(outbox_, 1, 1))
     return failed(Code::kOverloaded,
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
                               outbox_.size(), outbox_.bytes()));
-  for (const Entry& entry : command.entries)
-    if (std::holds_alternative<ExpectUnchanged>(entry.expect) && !options.derived &&
-        !command.as_of && based == nullptr && !entry.base.given && received_.is_ambiguous(entry))
-      return failed(Code::kConflict,
-                    fmt::format(R"('{}' has changed since it was read, and that event may have )"
-                                R"(crossed this write; read it again, or use "if_version")",
-                                entry.key.value()));
-  const WriteStart* const start =
-      command.start && command.start->captured ? command.start.get() : nullptr;
+  const WriteStart* const start = start_of(command);
   const FenceToken given =
       command.fence || start == nullptr ? command.fence : start->captured->fence;
   const std::uint64_t call = step_.next_call();
@@ -132,54 +144,29 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   const bool awaits_claim = claims_.precedes(command.entries, call);
   const Result<FenceToken> fence = awaits_claim ? given : fence_for(command.entries, given);
   if (!fence) return std::unexpected(fence.error());
+
   Mutation mutation;
   mutation.fence = *fence;
   mutation.attempt = command.attempt;
   mutation.entries = command.entries;
   mutation.kind = options.kind;
   if (command.remote) mutation.remote = command.remote->write;
-  for (Entry& entry : mutation.entries)
-    if (replaces_part(entry.op) && !options.derived && based == nullptr && !entry.base.given)
-      set_targets(entry);
-  const bool has_state = follower_.replica().holds_state();
-  Status valid = command.as_of      ? apply_as_of(*command.as_of, mutation)
-                 : based != nullptr ? set_remote_context(*based, link_, outbox_, mutation)
-                 : has_state        ? set_context(mutation, options, start)
-                                    : Status();
-  if (!valid) return std::unexpected(std::move(valid.error()));
-  if (!options.derived && based == nullptr) valid = submitter_.rebuilder().doubts().check(mutation);
-  if (!valid) return std::unexpected(std::move(valid.error()));
-  for (Entry& entry : mutation.entries)
-    if (overwrites(entry.op) && !options.derived)
-      entry.base.after_offer = offers_.supersede(entry.key);
-    else
-      offers_.note_edit(entry.key);
+  if (Status based = set_bases(mutation, command, options); !based) return based;
+  supersede_offers(mutation, options);
   mutation.hlc = start != nullptr ? start->captured->timestamp : step_.write_timestamp();
-  if (based != nullptr && based->made_at)
-    mutation.hlc = shifted(mutation.hlc, (*based->made_at - step_.now()).count);
-  if (!has_state) first_.note_write();
-  Intent intent = options.intent;
-  if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
-  if (mutation.kind != MutationKind::kAppend &&
-      std::ranges::any_of(mutation.entries, is_edit, &Entry::op))
-    intent.left_view = outbox_.left_view();
+  if (const RemoteCall* remote = naming_bases(command, options); remote && remote->made_at)
+    mutation.hlc = shifted(mutation.hlc, (*remote->made_at - step_.now()).count);
 
   const std::int64_t claim_millis = awaits_claim ? 0 : claims_.own().reports(mutation, step_.now());
-  Pending& pending =
-      outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
-  submitter_.rebuilder().note_added(pending);
-  pending.remake = options.remake;
-  pending.applied = options.applied;
-  pending.remote = command.remote;
+  Pending& pending = queue(std::move(mutation), command, options);
   pending.call = call;
-  pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;
   pending.stale_token = given && claims_.has_stale_token(pending.mutation);
-  const bool began_offline =
-      start != nullptr && start->captured->bases.empty() && first_.was_offline();
-  if (link_.attached() && has_state && !began_offline)
-    note_session(pending, link_.session(), follower_);
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
+  for (const Entry& entry : pending.mutation.entries) {
+    WAGGLE_CHECK(fits_its_base(entry));
+    received_.callers().note_write(command.caller, entry);
+  }
   note_write(pending, options.fetched);
   step_.require_sync();
   step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq,
@@ -188,11 +175,65 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   return {};
 }
 
-void WriteClient::set_targets(Entry& entry) const {
-  RecordPtr seen = received_.received_document(entry);
-  if (!seen && register_in(follower_.replica().find(entry.key).get()) != nullptr)
-    seen = view_.find(entry.key);
-  if (seen) entry.base.targets = PatchTargets(entry.op, register_in(seen.get())).hashes();
+// This and basis_of() are the rows of the table in docs/internals/writes.md.
+Status WriteClient::set_bases(Mutation& mutation, const WriteCommand& command,
+                              const WriteOptions& options) {
+  if (const RemoteCall* remote = naming_bases(command, options); remote && !command.as_of)
+    return set_remote_context(*remote, link_, outbox_, mutation);
+  const bool is_chosen = !options.derived;
+  Status done;
+  if (command.as_of)
+    done = apply_as_of(*command.as_of, mutation);
+  else if (is_chosen)
+    done = check_unambiguous(mutation.entries);
+  // Before the first state, on_state_loaded() does this.
+  if (done && !command.as_of && follower_.replica().holds_state())
+    done = set_context(mutation, options, start_of(command));
+  if (done && is_chosen && naming_bases(command, options) == nullptr)
+    done = submitter_.rebuilder().doubts().check(mutation);
+  return done;
+}
+
+Status WriteClient::check_unambiguous(const std::vector<Entry>& entries) const {
+  for (const Entry& entry : entries)
+    if (is_condition(entry) && !entry.base.given && received_.is_ambiguous(entry))
+      return failed(Code::kConflict,
+                    fmt::format(R"('{}' has changed since it was read, and that event may have )"
+                                R"(crossed this write; read it again, or use "if_version")",
+                                entry.key.value()));
+  return {};
+}
+
+void WriteClient::supersede_offers(Mutation& mutation, const WriteOptions& options) {
+  for (Entry& entry : mutation.entries)
+    if (overwrites(entry.op) && !options.derived)
+      entry.base.describe({entry.base.own_put(), offers_.supersede(entry.key)}, {}, {});
+    else
+      offers_.note_edit(entry.key);
+}
+
+Pending& WriteClient::queue(Mutation mutation, const WriteCommand& command,
+                            const WriteOptions& options) {
+  const bool has_state = follower_.replica().holds_state();
+  if (!has_state) first_.note_write();
+  Intent intent = options.intent;
+  if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
+  if (mutation.kind != MutationKind::kAppend &&
+      std::ranges::any_of(mutation.entries, is_edit, &Entry::op))
+    intent.left_view = outbox_.left_view();
+  Pending& pending =
+      outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
+  submitter_.rebuilder().note_added(pending);
+  pending.remake = options.remake;
+  pending.applied = options.applied;
+  pending.remote = command.remote;
+  pending.derived = options.derived;
+  const WriteStart* const start = start_of(command);
+  const bool began_offline =
+      start != nullptr && start->captured->bases.empty() && first_.was_offline();
+  if (link_.attached() && has_state && !began_offline)
+    note_session(pending, link_.session(), follower_);
+  return pending;
 }
 
 // An operation on the JSON in a register takes in the whole document, as a patch does.
@@ -258,33 +299,44 @@ Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOption
                     "of a restore, a rejoin or reads of many fields; read it and write again",
                     key));
   entry.seen = basis.seen.revision;
-  entry.base.own_put = basis.own_put;
   entry.base.online = basis.behind && is_remote(entry.key);
   entry.saw_absent =
       basis.absent || (creates_blindly(entry) && !(entry.base.online && depends_on_version(entry)));
   if (entry.base.given) entry.saw_absent = !*entry.base.given;
-  if (is_remote(entry.key) && !basis.behind) {
-    if (std::holds_alternative<ExpectUnchanged>(entry.expect))
-      return failed(Code::kRejected,
-                    fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, )"
-                                R"(or use "if_version")",
-                                key));
-    // Its positions count in the current value, as a command's do.
-    if (is_edit(entry.op)) entry.seen = kSeenEverything;
+  if (!is_remote(entry.key) || basis.behind) {
+    describe_subject(entry, basis, options);
     return {};
   }
-  entry.base.of_document |= !std::holds_alternative<PutOp>(entry.op) &&
-                            !outbox_.has_removal(entry.key) &&
-                            adds_to_document(entry.op, follower_.replica().find(entry.key).get());
-  const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
-  if (edit == nullptr || is_empty_edit(*edit) || options.derived || entry.base.given ||
-      is_one_of<ExpectVersion, ExpectMine>(entry.expect))
-    return {};
-  entry.base.counted_at = received_.counted_at(entry);
-  if (follower_.covers(entry.key) && follower_.cursor_of(entry.key) >= entry.base.counted_at &&
-      edits_other_value(entry, follower_.replica().find(entry.key).get()))
-    return failed(Code::kConflict, other_value_text(entry.key));
+  if (is_condition(entry))
+    return failed(Code::kRejected,
+                  fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, )"
+                              R"(or use "if_version")",
+                              key));
+  // Its positions count in the current value, as a command's do.
+  if (is_edit(entry.op)) entry.seen = kSeenEverything;
   return {};
+}
+
+void WriteClient::describe_subject(Entry& entry, const Basis& basis,
+                                   const WriteOptions& options) const {
+  if (overwrites(entry.op)) return entry.base.describe({basis.own_put}, {}, {});
+  const bool is_chosen = !options.derived && !entry.base.given;
+  const RecordPtr held = follower_.replica().find(entry.key);
+  BaseDetails::DocumentPart part{
+      entry.base.of_document() ||
+          (!std::holds_alternative<PutOp>(entry.op) && adds_to_document(entry.op, held.get()) &&
+           (!outbox_.has_removal(entry.key) || register_in(view_.find(entry.key).get()))),
+      {std::from_range, entry.base.targets()}};
+  if (is_chosen && is_patch_list(entry.op)) {
+    RecordPtr seen = received_.received_document(entry);
+    if (!seen && !basis.behind) seen = view_.find(entry.key);
+    if (const Register* document = register_in(seen.get()))
+      part.targets = PatchTargets(entry.op, document).hashes();
+  }
+  const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
+  const bool counts = is_chosen && edit != nullptr && !is_empty_edit(*edit) &&
+                      !is_one_of<ExpectVersion, ExpectMine>(entry.expect);
+  entry.base.describe({}, std::move(part), {counts ? received_.counted_at(entry) : Revision()});
 }
 
 // Under last-writer-wins, a write is later than the commits that have arrived before its call.

@@ -78,13 +78,18 @@ class WriteClient final : public Component {
   [[nodiscard]] bool creates_blindly(const Entry& entry) const;
   [[nodiscard]] Result<FenceToken> fence_for(const std::vector<Entry>& entries,
                                              FenceToken given) const;
+  [[nodiscard]] Status set_bases(Mutation& mutation, const WriteCommand& command,
+                                 const WriteOptions& options);
+  [[nodiscard]] Status check_unambiguous(const std::vector<Entry>& entries) const;
+  void supersede_offers(Mutation& mutation, const WriteOptions& options);
+  Pending& queue(Mutation mutation, const WriteCommand& command, const WriteOptions& options);
   [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options,
                                    const WriteStart* start);
   [[nodiscard]] Basis basis_of(const std::vector<Entry>& entries, const Entry& entry,
                                const WriteOptions& options, const WriteStart* start) const;
   [[nodiscard]] Basis captured_basis(const WriteStart& start, const std::vector<Entry>& entries,
                                      const Entry& entry) const;
-  void set_targets(Entry& entry) const;
+  void describe_subject(Entry& entry, const Basis& basis, const WriteOptions& options) const;
   void observe_timestamp(const Key& key);
   [[nodiscard]] Status set_base(Entry& entry, const Basis& basis,
                                 const WriteOptions& options) const;

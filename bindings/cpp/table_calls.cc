@@ -118,6 +118,7 @@ Expected<std::string> SwarmAgent::call(std::string_view operation, std::string_v
     return cli::make_request(std::move(call), AgentId(id()));
   });
   if (!request) return failure_of(request);
+  request->caller = this_thread_caller();
   if (request->control)
     return failure(StatusCode::kRejected,
                    fmt::format(R"(only waggle agent run has "{}"; use watch(), leave() or a stop )"

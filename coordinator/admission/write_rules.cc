@@ -34,7 +34,7 @@ bool depends_on_current_value(const Op& op) {
 }
 
 bool depends_on_current_value(const Entry& entry) {
-  return std::holds_alternative<ExpectUnchanged>(entry.expect) || !entry.base.targets.empty() ||
+  return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
          depends_on_current_value(entry.op);
 }
 

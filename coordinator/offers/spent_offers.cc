@@ -101,7 +101,7 @@ bool SpentOffers::add_superseded(const Process& process, const Key& key, Hlc id,
 
 void SpentOffers::supersede(const Session& writer, const Entry& entry, Revision version) {
   const Process process{writer.offer_owner(), writer.agent};
-  if (add_superseded(process, entry.key, entry.base.after_offer, {}, version))
+  if (add_superseded(process, entry.key, entry.base.after_offer(), {}, version))
     send_offer_result(step_, writer, {writer.id, {}, {last(process, entry.key)->outcome}});
 }
 

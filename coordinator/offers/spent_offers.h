@@ -64,7 +64,7 @@ class SpentOffers final : public SwarmService {
   void add(const Process& process, Spent spent);
   // The entry for the key, of whichever offer. Null if there is none.
   [[nodiscard]] const Spent* last(const Process& process, const Key& key) const;
-  // Applies BaseDetails::after_offer of a write that has just been decided at `version`.
+  // Applies Overwrite::after_offer of a write that has just been decided at `version`.
   void supersede(const Session& writer, const Entry& entry, Revision version);
   // A round has dealt with this answer. If it is a report, that ends the offer that it stood in
   // for.

@@ -108,7 +108,9 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
                        !ttl_millis_of(entry.metadata);
   // Each offline save includes the ones before it, so they share one side.
   drop_values(inbox_.of_key(entry.key));
-  const ParkedConflict* parked = inbox_.replace_side(conflict, author, step_.rows());
+  Author saver = author;
+  if (entry.base.own_put()) saver.own_through.push_back({author.incarnation, entry.base.own_put()});
+  const ParkedConflict* parked = inbox_.replace_side(conflict, saver, step_.rows());
   if (parked != nullptr) {
     step_.count("conflict_sides_replaced");
   } else if (inbox_.has_room(entry.key, value_bytes(theirs))) {

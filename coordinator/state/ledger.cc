@@ -16,6 +16,7 @@
 #include "protocol/writes/request_note.h"
 #include "protocol/writes/shape.h"
 #include "resolver/overwrite.h"
+#include "resolver/part_dating.h"
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
@@ -23,6 +24,13 @@ namespace {
 
 // Fewer commits are published even if no session follows the swarm.
 constexpr std::uint64_t kCommitsAlwaysPublished = 32;
+
+RecordPtr without_part_dates(const RecordPtr& record) {
+  if (!record->part_dates) return record;
+  auto plain = std::make_shared<Record>(*record);
+  plain->part_dates.reset();
+  return plain;
+}
 
 }  // namespace
 
@@ -173,6 +181,7 @@ void Ledger::commit(Commit made, Permit permit, Logged logged) {
                  "a change bypassed the commit gate: " + change.key.value());
     WAGGLE_CHECK(readable_again(*change.record), "too much in a record: " + change.key.value());
     std::vector<DetachedPart> parts = detach_parts(change);
+    if (has_dated_parts(change.key, register_in(change.record.get()))) date_changed_parts(change);
     keep_ancestor(change);
     RecordTable::Replaced replaced = state_.apply(change, published_);
     const Attribution by = attribute(made, change, logged);
@@ -211,6 +220,14 @@ std::vector<DetachedPart> Ledger::detach_parts(Change& change) const {
   return std::move(split->parts);
 }
 
+void Ledger::date_changed_parts(Change& change) const {
+  const RecordPtr before = change.record->part_dates ? nullptr : state_.find(change.key);
+  if (!is_json_object(register_in(before.get()))) return;
+  auto record = std::make_shared<Record>(*change.record);
+  record->part_dates = date_parts(*before, *record);
+  change.record = std::move(record);
+}
+
 void Ledger::store_chunk(const Key& key, std::uint64_t value_id, std::uint32_t index,
                          std::string bytes) {
   step_.add_group_bytes(bytes.size());
@@ -234,7 +251,7 @@ void Ledger::keep_ancestor(const Change& change) {
   } else if (kept == 0 || register_in(change.record.get()) == nullptr) {
     history_.forget_versions(change.key, step_.rows());
   } else if (before) {
-    history_.add(change.key, before, kept, step_.rows());
+    history_.add(change.key, without_part_dates(before), kept, step_.rows());
   }
 }
 

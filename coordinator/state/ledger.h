@@ -182,6 +182,8 @@ class Ledger {
   void commit(Commit made, Permit permit, Logged logged);
   // Replaces the parts of the value that belong on disk with stubs, and returns them.
   [[nodiscard]] std::vector<DetachedPart> detach_parts(Change& change) const;
+  // For a record that has no dates yet.
+  void date_changed_parts(Change& change) const;
   void keep_ancestor(const Change& change);
   [[nodiscard]] Attribution attribute(const Commit& made, const Change& change,
                                       Logged logged) const;

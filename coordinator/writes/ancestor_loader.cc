@@ -44,13 +44,12 @@ bool AncestorLoader::lacks_ancestor(const Entry& entry, const Author& author) co
   const auto needs_base = [](const Policy& policy) {
     return policy.uses(Strategy::kMerge) || policy.uses(Strategy::kManual);
   };
-  const bool merges = put != nullptr && put->type == ValueType::kRegister &&
-                      (!entry.saw_absent || entry.base.online) &&
-                      std::holds_alternative<std::monostate>(entry.expect) &&
-                      ledger_.history_depth(entry.key) > 0 &&
-                      needs_base(step_.policy(entry.key.value()));
-  const bool replaces_member = replaces_part(entry.op) && entry.base.targets.empty();
-  if (!merges && !replaces_member) return false;
+  const bool replaces =
+      put != nullptr ? put->type == ValueType::kRegister : replaces_part(entry.op);
+  if (!replaces || (entry.saw_absent && !entry.base.online) ||
+      !std::holds_alternative<std::monostate>(entry.expect) ||
+      ledger_.history_depth(entry.key) == 0 || !needs_base(step_.policy(entry.key.value())))
+    return false;
   const RecordPtr current = ledger_.find(entry.key);
   const History& history = ledger_.history();
   return register_in(current.get()) != nullptr && current->version > author.seen &&
@@ -101,7 +100,7 @@ RecordPtr AncestorLoader::find(const Entry& entry, const RecordPtr& current,
   }
   using enum Base::Offered;
   return ledger_.history().ancestor(
-      entry.key, current, {author, entry.base.after_offer != Hlc{} ? kIfNewer : kNo}, loaded);
+      entry.key, current, {author, entry.base.after_offer() != Hlc{} ? kIfNewer : kNo}, loaded);
 }
 
 std::optional<RecordPtr> AncestorLoader::load(const Key& key, const Author& author) {

@@ -22,6 +22,8 @@
 #include "protocol/writes/time_to_live.h"
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"
+#include "resolver/part_dating.h"
+#include "resolver/patch_targets.h"
 #include "resolver/receipt.h"
 #include "resolver/returned_value.h"
 #include "resolver/update.h"
@@ -43,7 +45,7 @@ std::size_t merge_work(const Record* ancestor, const Record* current, const Auth
 
 // False if the mutation's context says all that the writer knew of this key.
 bool has_own_base(const Entry& entry) {
-  return entry.seen || entry.base.given || entry.base.after_offer != Hlc{};
+  return entry.seen || entry.base.given || entry.base.after_offer() != Hlc{};
 }
 
 constexpr const char* kFieldRule = "field(lww)";
@@ -116,6 +118,11 @@ void note_other_writers(const Record* before, const Verdict& verdict, const Auth
 }
 
 }  // namespace
+
+RecordPtr KeyWriter::ResolvedEntry::rival() const {
+  return verdict.rival ? std::make_shared<const Record>(as_written_by(*current, *verdict.rival))
+                       : current;
+}
 
 Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Author& author) {
   // The clock of a command may be behind, and nothing tells it the timestamp of a
@@ -247,7 +254,8 @@ Author KeyWriter::author_of(const Mutation& mutation, const Entry& entry, Author
     return author;
   }
   // The writer may not have heard yet that its offer was taken.
-  if (const RecordPtr current = entry.base.after_offer != Hlc{} ? ledger_.find(entry.key) : nullptr;
+  if (const RecordPtr current =
+          entry.base.after_offer() != Hlc{} ? ledger_.find(entry.key) : nullptr;
       current && ledger_.history().follows_own_offer(entry.key, *current, author.agent))
     author.seen = std::max(author.seen, current->version);
   return author;
@@ -257,6 +265,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
                                             const Author& author) {
   const Entry& entry = mutation.entries[index];
   ResolvedEntry item{&entry, ledger_.find(entry.key), {}, {}, {}};
+  item.seen = author.seen;
   if (Violation text = check_epoch(mutation, entry)) {
     item.verdict = Verdict::conflicts(ConflictKind::kVersionMismatch, *std::move(text));
     return item;
@@ -386,11 +395,22 @@ void KeyWriter::keep_metadata(const Mutation& mutation, ResolvedEntry& item) con
 
 void KeyWriter::keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author) {
   const RecordPtr current = ledger_.find(entry.key);
-  if (!improves_stamp(entry, *current, author, step_.policy(entry.key.value())) ||
+  const bool improves = improves_stamp(entry, *current, author, step_.policy(entry.key.value()));
+  const Register* const value = register_in(current.get());
+  const bool repeats_parts = replaces_part(entry.op) && has_dated_parts(entry.key, value);
+  if ((!improves && !repeats_parts) ||
       gate_.check({Origin::kSubmit, mutation.fence}, Candidate::of(entry)))
     return;
   auto amended = std::make_shared<Record>(*current);
-  amended->merge_state = with_stamp(*current, author.hlc, ledger_.head(), step_.wall_millis());
+  if (improves)
+    amended->merge_state = with_stamp(*current, author.hlc, ledger_.head(), step_.wall_millis());
+  if (repeats_parts) {
+    // Nothing shows this write to later writers, so a fast clock must not get ahead of them.
+    Author dated = author;
+    dated.hlc = std::min(author.hlc, HlcClock().tick(step_.wall_millis()));
+    amended->part_dates =
+        date_parts(*current, *value, entry.op, dated, ledger_.head().next(), /*combined=*/false);
+  }
   ledger_.amend(entry.key, std::move(amended));
 }
 
@@ -507,6 +527,13 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     record->merge_state = carry_over(item.current->merge_state, *record->value);
   else if (!record->live() && item.current && item.current->live() && !is_purge(item.entry->op))
     record->merge_state = after_deletion(item.current->merge_state, *item.current->value);
+  if (const Register* value = register_in(record.get());
+      has_dated_parts(item.entry->key, value) && is_json_object(register_in(item.current.get()))) {
+    Author informed = author;
+    informed.seen = item.seen;
+    record->part_dates = date_parts(*item.current, *value, item.entry->op, informed,
+                                    record->version, item.verdict.combined);
+  }
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
   add_kept(record->metadata, item.kept);
   if (!item.verdict.merged && item.kept.empty())
@@ -548,9 +575,10 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
                    register_in(record.get()) != nullptr &&
                    keyspace_of(item.entry->key.value()) == nullptr;
   if (item.verdict.rule.empty()) return record;
-  if (item.current && !author.wrote(item.current->writer) &&
+  if (const RecordPtr rival = item.rival();
+      rival && !author.wrote(rival->writer) &&
       !(item.verdict.weighed && item.verdict.conflict != ConflictKind::kNone))
-    record->choice = choice_over(item.current.get(), item.verdict.rule);
+    record->choice = choice_over(rival.get(), item.verdict.rule);
   Receipt receipt = build_receipt(item, author);
   receipt.version = record->version;
   receipt.output = item.content;
@@ -570,7 +598,8 @@ Receipt KeyWriter::build_receipt(const ResolvedEntry& item, const Author& author
     receipt.inputs.back().committed = false;
     receipt.inputs.back().ancestor = true;
   }
-  receipt.inputs.push_back(input_of(*item.current));
+  receipt.inputs.push_back(input_of(*item.rival()));
+  receipt.inputs.back().version = item.current->version;
   receipt.inputs.push_back(input_of(author.agent, author.seen, author.hlc, written, false));
   return receipt;
 }

@@ -53,6 +53,10 @@ class KeyWriter {
     bool renewal = false;  // the value is unchanged
     Metadata kept = {};    // of the current record
     std::shared_ptr<const PreparedDelta> delta = {};
+    Revision seen = {};  // by its author, of this key
+
+    // The current record with the time and writer that the entry was weighed against.
+    [[nodiscard]] RecordPtr rival() const;
   };
 
   [[nodiscard]] std::optional<Outcome> load_ancestors(const Session& session,
@@ -79,7 +83,7 @@ class KeyWriter {
   [[nodiscard]] bool affects_ttl(const Mutation& mutation, const ResolvedEntry& item) const;
   // A change of part of a live key keeps its expiry and its annotations, unless it gives its own.
   void keep_metadata(const Mutation& mutation, ResolvedEntry& item) const;
-  // Stores the timestamp of an entry that changed nothing, if it counts. The key keeps its version.
+  // Stores the time of an entry that changed nothing, if it counts. The key keeps its version.
   void keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,
                                const Author& author);

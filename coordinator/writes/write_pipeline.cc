@@ -332,7 +332,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
                             step_.wall_millis());
   if (mutation.remote) outboxes_.note_outcome(session, mutation, outcome);
   for (const Entry& entry : mutation.entries)
-    if (entry.base.after_offer != Hlc{} && session.role == Role::kMember &&
+    if (entry.base.after_offer() != Hlc{} && session.role == Role::kMember &&
         check_key(entry.key.value()))
       spent_offers_.supersede(session, entry, outcome.revision);
   // A client has no queue.

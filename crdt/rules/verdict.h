@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "crdt/merge_state.h"
+#include "crdt/part_dates.h"
 #include "crdt/rules/reason.h"
 #include "crdt/value.h"
 
@@ -31,6 +32,8 @@ struct Verdict {
   std::optional<Dot> overruled;
   // For a change of part of a document: the whole value that the policy has weighed.
   std::optional<Register> weighed;
+  std::optional<PartWrite> rival;  // the write of that part against which it was weighed
+  bool combined = false;           // with kApply: a strategy has mixed the values of both sides
 
   [[nodiscard]] static Verdict applies(std::optional<Value> value, std::string rule = {}) {
     Verdict verdict;

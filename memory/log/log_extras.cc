@@ -21,6 +21,7 @@ constexpr std::uint8_t kHasChoice = 2;
 constexpr std::uint8_t kIsSigned = 4;
 constexpr std::uint8_t kHasMergeState = 8;
 constexpr std::uint8_t kKeepsMergeState = 16;
+constexpr std::uint8_t kHasPartDates = 32;
 
 template <std::size_t Size>
 void write_array(ByteWriter& out, const std::array<std::uint8_t, Size>& bytes) {
@@ -35,8 +36,9 @@ Array read_array(ByteReader& in) {
 }
 
 Record read_compact_extras(ByteReader& in, const Record* base) {
-  const std::uint64_t flags =
-      in.number(base != nullptr ? 2 * kKeepsMergeState - 1 : kKeepsMergeState - 1);
+  const std::uint64_t flags = in.number(2 * kHasPartDates - 1);
+  if (base == nullptr && (flags & kKeepsMergeState) != 0)
+    in.fail("a whole image refers to an earlier merge state");
   Record record;
   for (std::size_t left = in.count(2); left > 0 && !in.failed(); --left) {
     const std::string_view name = in.string(in.remaining());
@@ -59,6 +61,8 @@ Record read_compact_extras(ByteReader& in, const Record* base) {
   if ((flags & kKeepsMergeState) != 0) record.merge_state = before;
   if ((flags & kHasMergeState) != 0)
     record.merge_state = share_state(read_merge_state(in, before.get()));
+  if ((flags & kHasPartDates) != 0)
+    record.part_dates = read_part_dates(in, base != nullptr ? base->part_dates.get() : nullptr);
   return record;
 }
 
@@ -73,7 +77,7 @@ void write_extras(ByteWriter& out, const Record& record, const Record* base) {
   const bool has_state = record.merge_state && !keeps_state;
   out.u8((has_receipt ? kHasReceipt : 0) | (record.choice ? kHasChoice : 0) |
          (record.signature ? kIsSigned : 0) | (has_state ? kHasMergeState : 0) |
-         (keeps_state ? kKeepsMergeState : 0));
+         (keeps_state ? kKeepsMergeState : 0) | (record.part_dates ? kHasPartDates : 0));
   out.number(record.metadata.size());
   for (const auto& [name, text] : record.metadata) {
     out.string(name);
@@ -92,6 +96,8 @@ void write_extras(ByteWriter& out, const Record& record, const Record* base) {
   }
   if (record.signature) write_array(out, *record.signature);
   if (has_state) write_merge_state(out, *record.merge_state, before);
+  if (record.part_dates)
+    write_part_dates(out, *record.part_dates, base != nullptr ? base->part_dates.get() : nullptr);
 }
 
 Record read_extras(ByteReader& in, const Record* base) {

@@ -1,10 +1,10 @@
 #pragma once
 
-// The part of a logged image that holds a record's metadata, receipt hash, signature and merge
-// state.
+// The part of a logged image that holds a record's metadata, receipt hash, signature, merge state
+// and the dates of its parts.
 //
 //   extras := 0x00 | 0x03 flags(1) count { name text }* [receipt_hash(32) receipts] [choice]
-//             [signature(64)] [merge_state]
+//             [signature(64)] [merge_state] [dates]
 //
 // Store format 3 wrote 0x01 or, for an unchanged merge state, 0x02, followed by a record without a
 // value. Both are still read.

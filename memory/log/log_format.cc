@@ -39,13 +39,22 @@ std::optional<Difference> difference_of(const Record& record, const Record* prev
   return Difference{ValueForm::kDelta, *std::move(delta)};
 }
 
-// True if the image should have the whole value, but only the changes of its merge state.
+// About how many bytes the merge state or the dates take that both records have.
+std::size_t inherited_state_bytes(const Record& record, const Record& previous) {
+  constexpr std::size_t kEncodedFraction = 8;  // of MergeState::bytes()
+  constexpr std::size_t kDateBytes = 24;
+  constexpr std::size_t kFewDates = 16;
+  if (record.part_dates && previous.part_dates && record.part_dates->size() > kFewDates)
+    return kDateBytes * record.part_dates->size();
+  return record.merge_state && previous.merge_state ? record.merge_state->bytes() / kEncodedFraction
+                                                    : 0;
+}
+
+// True if the image should have the whole value, but only the changes of those.
 bool builds_on_merge_state(const Record& record, const Record* previous) {
-  constexpr std::size_t kEncodedFraction = 8;  // of MergeState::bytes(), about
-  if (!record.live() || !record.merge_state || previous == nullptr || !previous->live() ||
-      !previous->merge_state || is_worth_a_delta(*record.value))
+  if (!record.live() || previous == nullptr || !previous->live() || is_worth_a_delta(*record.value))
     return false;
-  const std::size_t size = record.merge_state->bytes() / kEncodedFraction;
+  const std::size_t size = inherited_state_bytes(record, *previous);
   // Replaying an image copies all shares, however few have changed.
   return size > 0 && !whole_image_is_due(record, size / 16, size);
 }

@@ -223,10 +223,12 @@ void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
     return;
   }
   RecordPtr base = row.purge ? nullptr : row.previous;
-  if (amendments_.erase(row.swarm, row.key, batch) && base && base->merge_state) {
-    // The log lacks the amended merge state, so the image must not refer to it.
+  if (amendments_.erase(row.swarm, row.key, batch) && base &&
+      (base->merge_state || base->part_dates)) {
+    // The log lacks the amended merge state and dates, so the image must not refer to them.
     auto logged = std::make_shared<Record>(*base);
     logged->merge_state.reset();
+    logged->part_dates.reset();
     base = std::move(logged);
   }
   log_of(row.swarm).push(describe(row), row.record.get(), base.get(), batch);

@@ -110,6 +110,7 @@ Result<Reply> ClientExecutor::execute(const Request& request, FenceSource fences
                                                            : run_command(request);
   client_.work_for(outer);
   Observed observed = std::exchange(observed_, {});
+  observed.caller = request.caller;
   observed.written_in = client_.welcome().epoch;
   if (reply && !request.agent.empty())
     reply->observed = std::make_shared<const Observed>(std::move(observed));
@@ -191,8 +192,7 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
 }
 
 Result<Reply> ClientExecutor::send(const Request& request, const UpdateCommand& command) {
-  const Result<Outcome> outcome =
-      update_key(client_, command.key, command.make, options_.timeout_millis, command.appends);
+  const Result<Outcome> outcome = update_key(client_, command, options_.timeout_millis);
   if (outcome) observed_.add_written({{command.key}}, *outcome);
   return outcome_reply(write_subject(request.arguments), outcome);
 }

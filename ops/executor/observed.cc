@@ -105,6 +105,7 @@ ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown)
     command.items.push_back(item_of_note(UnreceivedKey{item.key, extent == Shown::kPreview}));
     command.items.back().at = item.at;  // identifies the read
   }
+  for (ReceivedCommand::Item& item : command.items) item.caller = observed.caller;
   return command;
 }
 
@@ -113,6 +114,7 @@ ReceivedCommand received_writes(const Observed& observed) {
   for (const Observed::Write& write : observed.written)
     if (write.whole || write.key.empty())
       command.items.push_back({write.key, {{}, write.revision}, write.deleted, record_of(write)});
+  for (ReceivedCommand::Item& item : command.items) item.caller = observed.caller;
   if (!observed.written.empty())
     command.committed = {observed.written_in, observed.written.back().revision};
   return command;

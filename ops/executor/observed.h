@@ -31,6 +31,7 @@ struct Observed {
   bool counted = false;
   std::vector<Write> written{};  // only the writes that took effect
   Epoch written_in{};            // set for a direct call
+  CallerId caller{};
 
   // `at` matters only if the key has no record. Ephemeral keys have no versions, and are skipped.
   void add_read(const Change& change, const Cursor& at, std::vector<std::string> field = {});

@@ -35,6 +35,7 @@ void add_record(auto& out, const Record& record) {
 void add_read_members(auto& out, const Change& read, bool key_only) {
   const bool exists = key_only || (read.record && read.record->live());
   out.set("key", read.key.value()).set("exists", exists);
+  if (!exists) out.set("version", 0);
   if (exists && !key_only) add_record(out, *read.record);
 }
 
@@ -96,7 +97,7 @@ Json record_json(const Change& read, const std::vector<std::string>& path) {
   Json out;
   out.set("key", read.key.value()).set("field", Json::Array(path.begin(), path.end()));
   out.set("exists", !fields.empty());
-  if (live) out.set("version", read.record->version.value());
+  out.set("version", live ? read.record->version.value() : 0);
   return out.set("fields", std::move(fields));
 }
 

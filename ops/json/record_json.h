@@ -4,7 +4,7 @@
 //
 //   {"key":"plan","exists":true,"version":12,"type":"json","value":{"a":1},"writer":"scout-1",
 //    "committed_at":"2025-03-01T12:00:00.250Z"}
-//   {"key":"plan","exists":false}
+//   {"key":"plan","exists":false,"version":0}
 //
 // What stands behind `type` is in ops/json/value_json.h.
 

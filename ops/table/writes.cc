@@ -92,13 +92,12 @@ Status build_patch(Request& request) {
   // The patched document replaces the whole value, so by default it must not hide another write.
   const bool by_default = *condition == Expect() && !arguments.has("if_unchanged");
   if (by_default) arguments.set("if_unchanged", true);
-  const auto derive = [patch](Entry entry, const Record* current) {
-    return patch_entries(std::move(entry), current, patch);
-  };
-  UpdateCommand command;
-  command.retry = by_default;
-  command.patch = patch;
-  return set_update(request, derive, std::move(command));
+  const Result<Entry> entry = make_entry(arguments, {});
+  if (!entry) return std::unexpected(entry.error());
+  UpdateCommand command = patch_command(*entry, patch, by_default);
+  command.fence = FenceToken(arguments.natural("token"));
+  request.command = std::move(command);
+  return {};
 }
 
 Status build_group(Request& request) {

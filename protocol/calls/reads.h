@@ -29,6 +29,7 @@ struct ReadCommand {
   bool keys_only = false;      // with `glob`: every record is null, and no key counts as received
   std::string escaped_glob{};  // if set, it selects the keys, and `glob` is its bounding_glob()
   std::vector<std::string> field{};  // with one key: the application gets only this field
+  CallerId caller{};
 
   [[nodiscard]] KeyScan scan() const {
     return {escaped_glob.empty() ? glob : escaped_glob, after, reverse, !escaped_glob.empty()};
@@ -49,6 +50,7 @@ struct ReceivedCommand {
     bool in_transit = false;  // the application may have made its next calls before it got this
     std::vector<std::string> field{};  // it has got only this field
     bool if_newer = false;  // a handler has got it, which may lag behind the application's reads
+    CallerId caller{};
   };
   std::vector<Item> items;
   Cursor committed{};  // the last commit of a call that bypassed the outbox; a restore can lose it

@@ -26,7 +26,7 @@ struct RemoteCall {
     bool absent = false;
     bool unread = false;   // `seen` is only the latest revision that it had heard of
     bool counted = false;  // the positions of an edit count units that existed at `seen`
-    std::optional<Register> document{};  // of a JSON value, the members that the write replaces
+    std::optional<Register> document{};  // of a JSON value, the members that a JSON Patch names
   };
 
   RemoteWrite write{};
@@ -49,6 +49,7 @@ struct WriteCommand {
   std::shared_ptr<WriteStart> start{};  // see agent/writing/write_start.h
   TaskAttempt attempt{};
   RemoteCallPtr remote{};
+  CallerId caller{};
 };
 // A write that is made of what the view holds, so that nothing comes in between.
 struct UpdateCommand {
@@ -71,6 +72,9 @@ struct UpdateCommand {
   std::optional<Cursor> fetched_at{};
   TaskAttempt attempt{};
   RemoteCallPtr remote{};
+  CallerId caller{};
+  // Set if the coordinator can apply the patch. It replaces `make`, unless the value is signed.
+  std::shared_ptr<const Entry> as_patch{};
 };
 // The write is in the outbox (durable with a data directory) and in the view. For refused work that
 // is sent again, `request` is 0, and the view shows it only once the replica has it.

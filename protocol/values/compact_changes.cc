@@ -80,11 +80,11 @@ void read_compact_value(ByteReader& in, Record& record) {
 bool is_bare(const Record& record, IgnoredParts ignored) {
   // Stops compiling when Record gains a field, which the short encodings would otherwise lose.
   const auto& [value, version, time, hlc, writer, metadata, content, receipt, receipts, ephemeral,
-               as_put, choice, signature, merge_state, prepared, others_until] = record;
+               as_put, choice, signature, merge_state, part_dates, prepared, others_until] = record;
   const auto words = std::bit_cast<std::array<std::uint64_t, 4>>(receipt);  // avoids a memcmp call
   return (ignored.metadata || metadata.empty()) &&
          (words[0] | words[1] | words[2] | words[3]) == 0 && receipts == 0 && !ephemeral &&
-         !choice && !signature && (ignored.merge_state || !merge_state);
+         !choice && !signature && (ignored.merge_state || (!merge_state && !part_dates));
 }
 
 std::optional<std::string> encode_compact(const std::vector<Change>& changes) {

@@ -20,7 +20,7 @@ namespace waggle {
 
 struct IgnoredParts {
   bool metadata = false;
-  bool merge_state = false;
+  bool merge_state = false;  // and the dates of its parts
 };
 // True if the record has nothing besides its value, content hash, version, times and writer.
 [[nodiscard]] bool is_bare(const Record& record, IgnoredParts ignored = {});

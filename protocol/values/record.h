@@ -16,6 +16,7 @@
 #include "base/packing.h"
 #include "base/status.h"
 #include "crdt/merge_state.h"
+#include "crdt/part_dates.h"
 #include "crdt/value.h"
 
 namespace waggle {
@@ -63,6 +64,7 @@ struct Record {
   // Of a register as its writer put it; null: it did not sign, or what stands was made of several.
   std::shared_ptr<const Signature> signature = {};
   MergeStatePtr merge_state = {};  // only the coordinator has it, so operator== ignores it
+  PartDatesPtr part_dates = {};    // likewise
   // Saves work while the coordinator logs and broadcasts this record. Also ignored by operator==.
   std::weak_ptr<const PreparedDelta> prepared = {};
   // Of a CRDT: `writer` has made all changes after this revision. Only the coordinator has it, and

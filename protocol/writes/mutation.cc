@@ -49,6 +49,17 @@ bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& ne
          is_plain_commit(first) && is_plain_commit(next);
 }
 
+void BaseDetails::describe(Overwrite overwrite, DocumentPart part, Positions positions) {
+  if (overwrite != Overwrite{})
+    subject = overwrite;
+  else if (part != DocumentPart{})
+    subject = std::move(part);
+  else if (positions.counted_at)
+    subject = positions;
+  else
+    subject = {};
+}
+
 bool includes_write(const std::vector<OwnThrough>& lines, const OwnThrough& write) {
   return std::ranges::any_of(lines, [&](const OwnThrough& line) {
     return line.incarnation == write.incarnation && write.seq <= line.seq;

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -50,29 +51,59 @@ struct Dependency {
 // Stands for the coordinator's head at the time of the commit.
 inline constexpr Revision kSeenEverything{limits::kNumberMax};
 
-// What an entry says about its base, besides the revision.
+// What an entry says about its base, besides the revision; see docs/internals/writes.md.
 struct BaseDetails {
-  // The positions of this edit count units that existed at this revision, so they mean nothing in a
-  // text or list that was created later. 0: they count only pending own edits.
-  Revision counted_at = {};
-  // The writer's own put or delete of the key, which it knows even if Context leaves it out.
-  Seq own_put = {};
+  // A put or deletion of the whole key.
+  struct Overwrite {
+    Seq own_put = {};  // the writer's earlier one, which it knows even if Context leaves it out
+    // The id of the writer's last offer or report for the key, if it has not read the key since.
+    // This write supersedes that offer, or else starts from it.
+    Hlc after_offer = {};
+    friend bool operator==(const Overwrite&, const Overwrite&) = default;
+  };
+  // An edit whose positions count units that existed at this revision. They mean nothing in a text
+  // or list that was created later.
+  struct Positions {
+    Revision counted_at;
+    friend bool operator==(const Positions&, const Positions&) = default;
+  };
+  // A change of a part of the JSON in a register.
+  struct DocumentPart {
+    bool existed = false;  // so the write must not create the key
+    // Of a JSON Patch: its targets as the writer saw them; resolver/patch_targets.h.
+    std::vector<std::uint64_t> targets = {};
+    friend bool operator==(const DocumentPart&, const DocumentPart&) = default;
+  };
+  using Subject = std::variant<std::monostate, Overwrite, Positions, DocumentPart>;
+
+  // The version that the application has named. It overrides all else that the writer had seen, and
+  // the writer's own later writes count as concurrent.
+  std::optional<Revision> given = {};
   // The writer does not hold the key, but is connected. As for a replica that is up to date, its
   // write is later than all commits, an append goes to the real end, and with `saw_absent` a
   // deletion counts as seen.
   bool online = false;
-  // This operation is meant for the JSON in a register, so it must not create a key of its type.
-  bool of_document = false;
-  // The id of the writer's last offer or report for the key, if it has not read the key since. This
-  // put or delete supersedes that offer, or else starts from it.
-  Hlc after_offer = {};
-  // The version that the application has named. It overrides all else that the writer had seen, and
-  // the writer's own later writes count as concurrent.
-  std::optional<Revision> given = {};
-  // Of a change of part of a document: its targets as the writer saw them;
-  // resolver/patch_targets.h.
-  std::vector<std::uint64_t> targets = {};
+  Subject subject = {};
+
+  // Sets the subject to the first of these that says anything.
+  void describe(Overwrite overwrite, DocumentPart part, Positions positions);
+  // Each is empty for another subject.
+  [[nodiscard]] Seq own_put() const { return part_of(&Overwrite::own_put); }
+  [[nodiscard]] Hlc after_offer() const { return part_of(&Overwrite::after_offer); }
+  [[nodiscard]] Revision counted_at() const { return part_of(&Positions::counted_at); }
+  [[nodiscard]] bool of_document() const { return part_of(&DocumentPart::existed); }
+  [[nodiscard]] std::span<const std::uint64_t> targets() const {
+    const auto* part = std::get_if<DocumentPart>(&subject);
+    return part != nullptr ? part->targets : std::span<const std::uint64_t>();
+  }
   friend bool operator==(const BaseDetails&, const BaseDetails&) = default;
+
+ private:
+  template <typename Field, typename Alternative>
+  [[nodiscard]] Field part_of(Field Alternative::* field) const {
+    const auto* held = std::get_if<Alternative>(&subject);
+    return held != nullptr ? held->*field : Field();
+  }
 };
 
 struct Entry {

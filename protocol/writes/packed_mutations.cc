@@ -79,18 +79,18 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
   if (signature) out.raw({reinterpret_cast<const char*>(signature->data()), signature->size()});
   if (seen) out.number(seen.value());
   if (!has_base) return;
-  out.number(base.counted_at.value());
-  out.number(base.own_put.value());
+  out.number(base.counted_at().value());
+  out.number(base.own_put().value());
   out.number(bit_if(base.online, kBaseOnline) | bit_if(base.given.has_value(), kBaseGiven) |
-             bit_if(!base.targets.empty(), kBaseTargets) |
-             bit_if(base.of_document, kBaseOfDocument) |
-             bit_if(base.after_offer != Hlc{}, kBaseAfterOffer) |
+             bit_if(!base.targets().empty(), kBaseTargets) |
+             bit_if(base.of_document(), kBaseOfDocument) |
+             bit_if(base.after_offer() != Hlc{}, kBaseAfterOffer) |
              bit_if(expires.has_value(), kBaseExpires));
   if (expires) out.signed_number(*expires);
-  if (base.after_offer != Hlc{}) out.fixed64(base.after_offer.bits);
+  if (base.after_offer() != Hlc{}) out.fixed64(base.after_offer().bits);
   if (base.given) out.number(base.given->value());
-  if (!base.targets.empty()) out.number(base.targets.size());
-  for (const std::uint64_t hash : base.targets) out.fixed64(hash);
+  if (!base.targets().empty()) out.number(base.targets().size());
+  for (const std::uint64_t hash : base.targets()) out.fixed64(hash);
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
@@ -244,17 +244,18 @@ void MutationReader::read(Entry& entry) {
   entry.base = {};
   entry.expires_millis.reset();
   if ((flags & kHasBase) == 0) return;
-  entry.base.counted_at = Revision(in_.number(limits::kNumberMax));
-  entry.base.own_put = Seq(in_.number(limits::kNumberMax));
+  const BaseDetails::Positions positions{Revision(in_.number(limits::kNumberMax))};
+  BaseDetails::Overwrite overwrite{Seq(in_.number(limits::kNumberMax))};
   const std::uint64_t base_flags = in_.number(kBaseOnline | kBaseGiven | kBaseOfDocument |
                                               kBaseAfterOffer | kBaseTargets | kBaseExpires);
   if ((base_flags & kBaseExpires) != 0) entry.expires_millis = in_.signed_number();
   entry.base.online = (base_flags & kBaseOnline) != 0;
-  entry.base.of_document = (base_flags & kBaseOfDocument) != 0;
-  if ((base_flags & kBaseAfterOffer) != 0) entry.base.after_offer = {in_.fixed64()};
+  if ((base_flags & kBaseAfterOffer) != 0) overwrite.after_offer = {in_.fixed64()};
   if ((base_flags & kBaseGiven) != 0) entry.base.given = Revision(in_.number(limits::kNumberMax));
-  if ((base_flags & kBaseTargets) != 0) entry.base.targets.resize(in_.count(sizeof(std::uint64_t)));
-  for (std::uint64_t& hash : entry.base.targets) hash = in_.fixed64();
+  BaseDetails::DocumentPart part{(base_flags & kBaseOfDocument) != 0};
+  if ((base_flags & kBaseTargets) != 0) part.targets.resize(in_.count(sizeof(std::uint64_t)));
+  for (std::uint64_t& hash : part.targets) hash = in_.fixed64();
+  entry.base.describe(overwrite, std::move(part), positions);
 }
 
 void MutationReader::read_op(std::uint8_t form, Op& op) {

@@ -292,7 +292,7 @@ bool readable_again(const Record& record) {
 std::size_t input_bytes(const Entry& entry) {
   constexpr std::size_t kPairOverhead = 16;  // in a frame, as of elements
   std::size_t size = entry.key.value().size() + input_bytes(entry.op) +
-                     sizeof(std::uint64_t) * entry.base.targets.size();
+                     sizeof(std::uint64_t) * entry.base.targets().size();
   for (const auto& [name, text] : entry.metadata) size += name.size() + text.size() + kPairOverhead;
   for (const Dependency& one : entry.dependencies) size += one.key.value().size() + kPairOverhead;
   return size;

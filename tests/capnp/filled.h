@@ -170,7 +170,7 @@ inline constexpr int kFields<Writer> = 3;
 template <>
 inline constexpr int kFields<Dot> = 3;
 template <>
-inline constexpr int kFields<Record> = 16;
+inline constexpr int kFields<Record> = 17;
 template <>
 inline constexpr int kFields<Change> = 0;
 template <>
@@ -191,8 +191,6 @@ template <>
 inline constexpr int kFields<Dependency> = 2;
 template <>
 inline constexpr int kFields<Entry> = 10;
-template <>
-inline constexpr int kFields<BaseDetails> = 7;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>
@@ -509,6 +507,13 @@ class Filler {
     value = {{}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
     value->shares[{next_++, AgentId("a")}] = {-7, 5, 6};
   }
+  void fill(BaseDetails& value) {
+    value = {make<Revision>(), true};
+    if (turn_ % 3 == 0) value.subject = BaseDetails::Overwrite{make<Seq>(), make<Hlc>()};
+    if (turn_ % 3 == 1) value.subject = BaseDetails::Positions{make<Revision>()};
+    if (turn_ % 3 == 2) value.subject = BaseDetails::DocumentPart{true, {next_++, next_++}};
+  }
+  void fill(PartDatesPtr&) {}
   void fill(MergeStatePtr&) {}                       // stored, but never sent
   void fill(std::weak_ptr<const PreparedDelta>&) {}  // neither stored nor sent
   static void fill(DeliveryOptions& value) {

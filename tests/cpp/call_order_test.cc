@@ -56,4 +56,20 @@ BOOST_FIXTURE_TEST_CASE(a_handler_can_call_its_agent_during_the_agents_own_round
   BOOST_TEST(test::take(ada->get("n")).number == 4);
 }
 
+BOOST_FIXTURE_TEST_CASE(a_condition_protects_the_read_of_its_own_thread, TwoAgents) {
+  const auto ada = open("ada");
+  const auto put = [&](const char* value) {
+    return ada->commit(WriteGroup().put("plan", value).if_unchanged(), test::kPatience);
+  };
+  test::take(ada->get("plan"));
+  test::committed(std::async(std::launch::async, [&] {
+                    std::ignore = ada->get("plan");
+                    return put("north");
+                  }).get());
+  const Expected<WriteResult> late = put("south");
+  BOOST_TEST((!late && late.error().code == StatusCode::kConflict));
+  BOOST_TEST(test::take(ada->get("plan")).value == "north");
+  test::committed(put("north, then east"));
+}
+
 }  // namespace waggle::call_order_test

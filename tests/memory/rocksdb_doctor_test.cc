@@ -242,9 +242,9 @@ BOOST_FIXTURE_TEST_CASE(a_missing_current_database_or_marker_is_found, Patient) 
 }
 
 BOOST_FIXTURE_TEST_CASE(a_newer_format_is_found_by_its_number, Patient) {
-  put("meta", "format", "9");
+  put("meta", "format", "10");
   const Finding found = finding();
-  BOOST_TEST(says(found.text, "has store format 9, but this version supports format 8"));
+  BOOST_TEST(says(found.text, "has store format 10, but this version supports format 9"));
   BOOST_TEST(says(found.remedy, "upgrade Waggle to the version that wrote it or later"));
 }
 

@@ -206,7 +206,7 @@ BOOST_AUTO_TEST_CASE(a_newer_format_is_refused_and_no_byte_of_its_data_changes) 
   for (const StoreKind kind : {StoreKind::kCoordinator, StoreKind::kAgent}) {
     const Scratch scratch;
     (void)open_store(options_for(scratch.store(), kind));
-    RawDatabase(scratch.database()).put("meta", "format", "9");
+    RawDatabase(scratch.database()).put("meta", "format", "10");
     const auto contents = [&] {
       std::map<fs::path, std::string> files{{scratch.marker(), read_file(scratch.marker())}};
       for (const auto& file : fs::directory_iterator(scratch.database()))
@@ -216,7 +216,7 @@ BOOST_AUTO_TEST_CASE(a_newer_format_is_refused_and_no_byte_of_its_data_changes) 
     const auto before = contents();
     const Error error = open_error(options_for(scratch.store(), kind));
     BOOST_TEST(error.code == Code::kUnsupported);
-    BOOST_TEST(mentions(error, "has store format 9, but this version supports format 8"));
+    BOOST_TEST(mentions(error, "has store format 10, but this version supports format 9"));
     BOOST_TEST((contents() == before));
   }
 }

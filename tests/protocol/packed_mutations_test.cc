@@ -23,9 +23,11 @@ Entry random_entry(Prng& random, std::uint64_t number) {
     entry.metadata = {{"why", ""}};
   entry.saw_absent = random.chance(1, 4);
   if (random.chance(1, 4)) entry.seen = Revision(random.below(1'000));
-  if (random.chance(1, 4))
-    entry.base = {Revision(random.below(1'000)), Seq(random.below(3)), random.chance(1, 2),
-                  random.chance(1, 2)};
+  if (random.chance(1, 4)) {
+    entry.base.online = random.chance(1, 2);
+    entry.base.describe({Seq(random.below(2))}, {random.chance(1, 2)},
+                        {Revision(random.below(1'000))});
+  }
   return entry;
 }
 

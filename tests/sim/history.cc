@@ -521,7 +521,7 @@ Revision History::seen_through(const Deed& deed, const Key& key) const {
   const Revision seen = deed.blind.contains(key) ? kSeenEverything : revision_seen(mutation, entry);
   // An offer that a round took counts as received, also before its agent has heard of that.
   if (const auto present = records_.find(key); present != records_.end() &&
-                                               entry.base.after_offer != Hlc{} &&
+                                               entry.base.after_offer() != Hlc{} &&
                                                is_won_by(*present->second, deed.agent))
     return present->second->version;
   // The write's own commit is the head.
@@ -535,7 +535,7 @@ std::function<bool(const Dot&)> History::seen_by(const Deed& deed, const Key& ke
   // The context stops at a patch, so an entry names its writer's later put itself.
   Writer own_put{deed.agent, deed.mutation->incarnation, {}};
   for (const Entry& entry : deed.mutation->entries)
-    if (entry.key == key) own_put.seq = entry.base.own_put;
+    if (entry.key == key) own_put.seq = entry.base.own_put();
   return [seen, own_put, agent = deed.agent, own_through = context.own_through](const Dot& dot) {
     if (dot.revision <= seen || dot.writer == own_put) return true;
     if (dot.writer.agent != agent) return false;

@@ -212,7 +212,7 @@ MUTANTS = [
          "false")]),
     ("a put does not supersede its agent's offer", "", [
         ("coordinator/offers/spent_offers.cc",
-         "add_superseded(process, entry.key, entry.base.after_offer, {}, version)", "false")]),
+         "add_superseded(process, entry.key, entry.base.after_offer(), {}, version)", "false")]),
     ("an offer stands after its outcome", "", [
         ("agent/rounds/round_responder.cc", "offers_.remove(outcome.key);", ";")]),
 ]

@@ -472,15 +472,18 @@ RequestId World::command(std::size_t n, Command command) {
   if (!holds_alternative<WithdrawCommand>(command)) set_request(command, request);
   if (auto* write = get_if<WriteCommand>(&command))
     truth_.ledger.write(node.id, node.machine->life(), request, write->entries);
-  if (auto* update = get_if<UpdateCommand>(&command))
-    update->make = [this, &node, request, life = node.machine->life(), patch = update->patch,
+  auto* const update = get_if<UpdateCommand>(&command);
+  // The agent sends the patch itself, or a put that it may make again.
+  if (update != nullptr && !update->patch.empty())
+    truth_.ledger.write(node.id, node.machine->life(), request,
+                        {{update->key, {}, PatchOp{update->patch}, {}}});
+  else if (update != nullptr)
+    update->make = [this, &node, request, life = node.machine->life(),
                     make = std::move(update->make),
                     is_first = std::make_shared<bool>(true)](const Record* standing) {
       Result<std::vector<Entry>> entries = make(standing);
-      if (!entries || !std::exchange(*is_first, false)) return entries;
-      Deed& deed = truth_.ledger.write(node.id, life, request, *entries);
-      // The agent sends the patch in place of this put, or makes the put again.
-      if (!patch.empty()) deed.entries.front() = {deed.entries.front().key, {}, PatchOp{patch}, {}};
+      if (entries && std::exchange(*is_first, false))
+        truth_.ledger.write(node.id, life, request, *entries);
       return entries;
     };
   node.stirred = true;

@@ -15,10 +15,14 @@
 
 namespace waggle {
 
-std::string this_thread_name() {
+CallerId this_thread_caller() {
   static std::atomic<std::uint64_t> threads{0};
-  thread_local const std::uint64_t number = ++threads;
-  return fmt::format("~thread-{}", number);
+  thread_local const CallerId caller(++threads);
+  return caller;
+}
+
+std::string this_thread_name() {
+  return fmt::format("~thread-{}", this_thread_caller().value());
 }
 
 namespace {

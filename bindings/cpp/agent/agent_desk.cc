@@ -94,6 +94,7 @@ cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
 Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
   set_request(command, request);
   set_attempt(command, current_attempt(swarm_, inherited_));
+  set_caller(command, this_thread_caller());
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
@@ -270,6 +271,7 @@ void AgentDesk::track_offers(const Delivery& delivery) {
 }
 
 bool AgentDesk::note_received(ReceivedCommand command) {
+  for (ReceivedCommand::Item& item : command.items) item.caller = this_thread_caller();
   const std::lock_guard lock(mutex_);
   if (!closed_ && !hands_over_changes_) scheduler_.note_received(std::move(command));
   return !closed_;

@@ -37,6 +37,9 @@
 
 namespace waggle {
 
+// Unlike a thread id, it is never reused.
+[[nodiscard]] CallerId this_thread_caller();
+
 [[nodiscard]] WriteResult to_result(const Error& error);
 [[nodiscard]] WriteResult to_result(const WriteSettled& settled);
 [[nodiscard]] WriteResult to_result(const EphemeralSettled& settled);

@@ -66,15 +66,7 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
   if (!form) return failure_of(form);
   const Expect expect = rule == PatchRule::kUnchanged ? Expect(ExpectUnchanged{}) : Expect();
   return parts_->post_write(
-      UpdateCommand{{},
-                    Key(key),
-                    [entry = Entry{Key(key), expect, {}, {}}, text = std::string(patch)](
-                        const Record* standing) { return patch_entries(entry, standing, text); },
-                    {},
-                    rule == PatchRule::kUnchanged,
-                    /*shows_value=*/false,
-                    /*appends=*/false,
-                    std::string(patch)},
+      patch_command({Key(key), expect, {}, {}}, std::string(patch), rule == PatchRule::kUnchanged),
       {}, patch.size());
 }
 

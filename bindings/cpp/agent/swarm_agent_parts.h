@@ -41,7 +41,7 @@ inline constexpr std::chrono::milliseconds kOwnTime = std::chrono::seconds(30);
          std::max(std::chrono::milliseconds(time.grace.count), kOwnTime);
 }
 
-// The default caller of a claim. Unlike a thread id, it is never reused.
+// The default caller of a claim.
 [[nodiscard]] std::string this_thread_name();
 
 struct SwarmAgent::Parts {

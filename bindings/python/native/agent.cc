@@ -109,14 +109,16 @@ class NativeAgent : public ProcessBound {
   // `encode` turns the calls into JSON text. Unless their values were `stored`, it starts nothing
   // and returns false if one is large, because the runtime would block to upload it.
   bool submit(std::uint64_t ticket, const py::list& given, const py::function& encode,
-              bool from_handler, bool stored) {
+              bool from_handler, std::uint64_t caller, bool stored) {
     check_process();
     std::optional<Json::Array> calls = convert_plain_calls(given);
     if (!calls) calls = *value_or_throw(parse_json(encode(given).cast<std::string>())).array();
     if (!stored && std::ranges::any_of(*calls, has_large_value)) return false;
-    Amendment mark;
-    if (from_handler) mark = [](cli::Request& request) { request.from_handler = true; };
-    start_batch(ticket, *std::move(calls), mark);
+    start_batch(ticket, *std::move(calls), [from_handler, caller](cli::Request& request) {
+      request.from_handler = from_handler;
+      request.caller = CallerId(caller);
+      if (request.command) set_caller(*request.command, request.caller);
+    });
     return true;
   }
 
@@ -225,30 +227,33 @@ class NativeAgent : public ProcessBound {
   }
 
   // The key's typed value, or an empty string if it takes a "get" call to find out.
-  [[nodiscard]] std::string peek(const std::string& key) {
+  [[nodiscard]] std::string peek(const std::string& key, std::uint64_t caller) {
     const CallGate::Pass pass(gate_);
     if (!is_open() || !cache_ || !recovered_ || calls_->writing() || executor_->failure())
       return {};
     const RecordPtr record = cache_->find(key);
     if (record == nullptr) return {};
     const Cursor cursor = cache_->cursor();
-    note_received({Key(key), {cursor.epoch, record->version}, false, record, {}, cursor.revision});
+    note_received({Key(key), {cursor.epoch, record->version}, false, record, {}, cursor.revision},
+                  caller);
     return cli::value_json(*record->value).dump();
   }
 
   // The application has taken this change from a stream.
-  void received(const std::string& key, std::uint64_t version, bool deleted) {
+  void received(const std::string& key, std::uint64_t version, bool deleted, std::uint64_t caller) {
     const CallGate::Pass pass(gate_);
-    if (is_open()) note_received({Key(key), {{}, Revision(version)}, deleted});
+    if (is_open()) note_received({Key(key), {{}, Revision(version)}, deleted}, caller);
   }
 
   // The application is being given all keys with this prefix, so the others are absent.
-  void listed(const std::string& prefix, std::uint64_t revision) {
+  void listed(const std::string& prefix, std::uint64_t revision, std::uint64_t caller) {
     const CallGate::Pass pass(gate_);
     if (!is_open() || has_wildcard(prefix)) return;
     report_received();
     const Listed range{{prefix + '*'}, {}, {{}, Revision(revision)}};
-    calls_->note_received({{item_of_note(range)}});
+    ReceivedCommand::Item item = item_of_note(range);
+    item.caller = CallerId(caller);
+    calls_->note_received({{std::move(item)}});
   }
 
   // Throws unless one subscription contains the pattern. Returns the subscribed patterns.
@@ -448,10 +453,16 @@ class NativeAgent : public ProcessBound {
   }
 
   // Collected until the next call, which is the first that they can affect.
-  void note_received(ReceivedCommand::Item item) {
-    if (received_.size() >= kReceivedBatch) report_received();
-    const Key key = item.key;
-    received_.insert_or_assign(key, std::move(item));
+  void note_received(ReceivedCommand::Item item, std::uint64_t caller) {
+    item.caller = CallerId(caller);
+    std::pair place(item.key, item.caller);
+    // The order of two callers' reads matters only if they differ.
+    const auto other = received_.lower_bound({item.key, {}});
+    if (received_.size() >= kReceivedBatch ||
+        (other != received_.end() && other->first.first == item.key && other->first != place &&
+         other->second.at.revision != item.at.revision))
+      report_received();
+    received_.insert_or_assign(std::move(place), std::move(item));
   }
 
   void report_received() {
@@ -487,7 +498,7 @@ class NativeAgent : public ProcessBound {
   std::multimap<cli::CallQueue::CallId, std::uint64_t> awaiting_queued_;  // to tickets
   HeldWrites held_;
   std::size_t open_bytes_ = 0;  // of the calls in batches_
-  std::map<Key, ReceivedCommand::Item> received_;
+  std::map<std::pair<Key, CallerId>, ReceivedCommand::Item> received_;
   Output output_;
   std::atomic<State> state_ = State::kOpen;
   std::shared_mutex transfers_;  // guards no field; closing waits for its holders
@@ -501,7 +512,7 @@ class NativeAgent : public ProcessBound {
 void bind_agent(py::module_& module) {
   BoundClass<NativeAgent>(module, "Agent")
       .def(py::init<const std::string&>())
-      .def("submit", &NativeAgent::submit, py::arg(), py::arg(), py::arg(), py::arg(),
+      .def("submit", &NativeAgent::submit, py::arg(), py::arg(), py::arg(), py::arg(), py::arg(),
            py::arg("stored") = false)
       .def("announce", &NativeAgent::announce)
       .def("fetch_page", &NativeAgent::fetch_page)
@@ -514,7 +525,7 @@ void bind_agent(py::module_& module) {
       .def("poll", &NativeAgent::poll)
       .def("peek", &NativeAgent::peek)
       // A key that UTF-8 cannot encode misses the cache, and the full read refuses it.
-      .def("peek", [](const NativeAgent&, const py::str&) { return std::string(); })
+      .def("peek", [](const NativeAgent&, const py::str&, std::uint64_t) { return std::string(); })
       .def("received", &NativeAgent::received)
       .def("listed", &NativeAgent::listed)
       .def("check_subscribed", &NativeAgent::check_subscribed)

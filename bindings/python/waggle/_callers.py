@@ -1,4 +1,4 @@
-"""Names the threads and asyncio tasks that share an agent, so that they exclude each other."""
+"""Numbers the threads and asyncio tasks that share an agent, for their claims and conditions."""
 
 import itertools
 import sys
@@ -7,33 +7,38 @@ import weakref
 
 from .values import Call
 
-_numbers = itertools.count(1)
-_tasks: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
-_thread = threading.local()
+_numbers = itertools.count(1)  # unlike an id(), none is reused
+_tasks: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
+
+
+class _Thread(threading.local):
+    number = 0
+
+
+_thread = _Thread()
 
 
 def with_caller(call: Call) -> Call:
     """Adds the current task or thread to a claim request that names no caller."""
     if call.get("op") not in ("claim", "task_claim", "presence_claim") or "caller" in call:
         return call
-    return {**call, "caller": _current_caller()}
+    return {**call, "caller": f"~caller-{current_caller()}"}
 
 
 def forget_thread() -> None:
     """Makes the current thread a new caller."""
-    vars(_thread).pop("name", None)
+    _thread.number = 0
 
 
 def new_caller() -> str:
-    return f"~caller-{next(_numbers)}"  # unlike an id(), this is never reused
+    return f"~caller-{next(_numbers)}"
 
 
-def _current_caller() -> str:
-    try:
-        task = sys.modules["asyncio"].current_task()
-    except (KeyError, AttributeError, RuntimeError):  # no event loop runs in this thread
-        task = None
-    name = new_caller()
-    if task is not None:
-        return _tasks.setdefault(task, name)
-    return str(vars(_thread).setdefault("name", name))
+def current_caller() -> int:
+    # Every read asks, and current_task() raises an exception outside an event loop.
+    running_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
+    if running_loop and running_loop() and (task := sys.modules["asyncio"].current_task()):
+        return _tasks.get(task) or _tasks.setdefault(task, next(_numbers))
+    if not _thread.number:
+        _thread.number = next(_numbers)
+    return _thread.number

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
-from ._callers import with_caller
+from ._callers import current_caller, with_caller
 from ._fence import Fence, current_attempt
 from ._simulation import SimulationThread
 from ._transfers import has_source, stored, with_sources, without_sources
@@ -27,6 +27,7 @@ from .values import Call, Reply, copied, to_json
 # One for each call, except that a range of writes has only its first; see each_reply().
 Results: TypeAlias = list[dict[str, Any]]
 Submit: TypeAlias = Callable[[list[Call], Callable[[Results], object]], int]
+_Origin: TypeAlias = tuple[bool, int]  # whether a handler makes the calls, and their caller
 DRAIN_SECONDS = 5.0
 _OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "given back",
                 "claim_handover": "given back"}
@@ -185,14 +186,16 @@ class Session:
 
     def received(self, key: str, version: int, deleted: bool) -> None:
         """The application has been given this change. Its earlier calls do not refer to it."""
+        note = partial(self.native.received, key, version, deleted, current_caller())
         if self.uploads.held:
-            self.uploads.notify({key}, key, partial(self.native.received, key, version, deleted))
+            self.uploads.notify({key}, key, note)
         else:
-            self.native.received(key, version, deleted)
+            note()
 
     def listed(self, prefix: str, revision: int) -> None:
         """The same for all keys with this prefix, so that the others count as absent."""
-        self.uploads.notify({None}, (prefix,), partial(self.native.listed, prefix, revision))
+        self.uploads.notify({None}, (prefix,),
+                            partial(self.native.listed, prefix, revision, current_caller()))
 
     def abandon(self, ticket: int) -> None:
         self._waiting.pop(ticket, None)
@@ -295,33 +298,34 @@ class Session:
 
     def _start(self, ticket: int, calls: list[Call], may_upload: bool) -> None:
         waits = (self.uploads.held and self.uploads.delays(calls)) or any(map(has_source, calls))
-        if waits or not self._submit_now(ticket, calls, in_handler.get()):
+        origin = in_handler.get(), current_caller()
+        if waits or not self._submit_now(ticket, calls, origin):
             self.check_open()
             if not may_upload:
                 raise Unavailable("the calls would wait for an upload")
             calls = [copied(with_sources(call)) for call in calls]
             texts = [to_json(without_sources(call)) for call in calls]
-            self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()),
+            self.uploads.hold(calls, partial(self._start_held, ticket, calls, origin),
                               partial(self.native.announce, ticket, texts))
 
-    def _submit_now(self, ticket: int, calls: list[Call], from_handler: bool,
+    def _submit_now(self, ticket: int, calls: list[Call], origin: _Origin,
                     is_stored: bool = False) -> bool:
         """Returns False if a value must be stored first."""
         if calls and "~queued" in calls[0]:
             self.native.await_queued(ticket)
             return True
         if not calls or "~page" not in calls[0]:
-            return self.native.submit(ticket, calls, to_json, from_handler, is_stored)
+            return self.native.submit(ticket, calls, to_json, *origin, is_stored)
         page = calls[0].pop("~page")
         self.native.fetch_page(ticket, to_json(calls[0]), page)
         return True
 
-    def _start_held(self, ticket: int, calls: list[Call], from_handler: bool) -> None:
+    def _start_held(self, ticket: int, calls: list[Call], origin: _Origin) -> None:
         """If one value cannot be stored, none of the calls runs."""
         check = partial(self.check_transfer, lambda: ticket in self._waiting)
         try:
             calls = [stored(self.native, call, check) for call in calls]
-            self._submit_now(ticket, calls, from_handler, is_stored=True)
+            self._submit_now(ticket, calls, origin, is_stored=True)
         except BaseException as error:  # the later calls must still start
             failure = error if isinstance(error, WaggleError) else WaggleError(repr(error))
             self._fail_held(ticket, len(calls), failure)
@@ -335,7 +339,7 @@ class Session:
         # Results must come from pump(), which an empty batch wakes.
         self._waiting[ticket] = lambda _: on_results(failures)
         try:
-            self.native.submit(ticket, [], to_json, False)
+            self.native.submit(ticket, [], to_json, False, 0)
         except Unavailable:
             self._waiting.pop(ticket, self.discard)([])
 

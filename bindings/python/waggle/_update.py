@@ -63,7 +63,7 @@ class Replacement:
     """Replaces exactly one record. Create it before the function can change the value in place."""
 
     def __init__(self, record: Reply) -> None:
-        self._version = int(record["version"]) if record["exists"] else 0
+        self._version = int(record["version"])
         self._exact = _has_rounded_float(record.get("value"))
         self._is_json = record.get("type") == "json"
         metadata: Mapping[str, str] = record.get("metadata", {})

@@ -14,6 +14,7 @@ from typing import Any, Self
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
+from ._callers import current_caller
 from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerThreads
@@ -62,7 +63,8 @@ class Agent(AgentBase[Reply]):
 
     def get(self, key: str, default: Any = None) -> Any:
         """Reads a value from the replica, including this agent's own writes."""
-        if not self._session.uploads.held and (cached := self._session.native.peek(key)):
+        session = self._session
+        if not session.uploads.held and (cached := session.native.peek(key, current_caller())):
             return value_of(json.loads(cached))
         return value_of(self._whole(make_call("get", {"key": key}), json.loads), default)
 

@@ -16,6 +16,7 @@ from typing import Any, Self, TypeAlias, TypeVar
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
+from ._callers import current_caller
 from ._cancellation import cancelled_on_stop
 from ._ending import Ending
 from ._feeds import Ballots, EventFeed
@@ -129,7 +130,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         if self._reads % 64 == 0:  # a loop that polls a key must let updates in
             await asyncio.sleep(0)
         self._attach()
-        if not self._session.uploads.held and (cached := self._session.native.peek(key)):
+        session = self._session
+        if not session.uploads.held and (cached := session.native.peek(key, current_caller())):
             return value_of(json.loads(cached))
         return value_of(await self._whole(make_call("get", {"key": key}), json.loads), default)
 

@@ -49,7 +49,7 @@ MapField: A field of a map
 KeyState: A key with its value, which is omitted if the key is absent
   @base
   key string: Key name
-  version? integer: Revision of the key's last change
+  version? integer: Revision of the key's last change; 0 if it is absent
   ...TypedValue?
   writer? string: Agent that last changed the key
   committed_at? string: Timestamp of that commit

@@ -63,6 +63,36 @@ class OfflinePatches(WritesCase):
                                  ("conflict", True, change))
                 self.out("receipt", "verify", key)
 
+    def test_each_part_goes_to_its_own_later_write_also_after_a_restart(self):
+        parts = ("earlier", "there_and_back", "repeated", "untouched")
+        self.put("lww", {"other": 0, **dict.fromkeys(parts, "closed")})
+        self.connect()
+        self.edit("lww", {"earlier": "half"})
+        self.offline(patch("lww", dict.fromkeys(parts, "open")))
+        self.edit("lww", {"there_and_back": "half"})
+        self.edit("lww", {"there_and_back": "closed"})
+        self.put("lww", {**self.value("lww"), "other": 1})
+        self.edit("lww", {"repeated": "closed"})
+        self.coordinator.signal(signal.SIGKILL)
+        self.coordinator.wait()
+        self.serve(config=POLICIES)
+        [answer] = self.connect()
+        self.assertIn("kept: /repeated, /there_and_back", answer["text"])
+        self.assertEqual(self.value("lww"), {"other": 1, "earlier": "open", "untouched": "open",
+                                             "there_and_back": "closed", "repeated": "closed"})
+        self.out("receipt", "verify", "lww")
+
+    def test_a_win_over_a_part_has_a_receipt_although_another_part_is_later(self):
+        self.put("lww", {"a": 0, "b": 0})
+        self.connect()
+        self.edit("lww", {"a": 1})
+        self.offline(patch("lww", {"a": 2}))
+        self.edit("lww", {"b": 1})
+        self.assertTrue(self.connect()[0]["ok"])
+        self.assertEqual(self.value("lww"), {"a": 2, "b": 1})
+        self.assertIn("lww", self.out("receipt", "ls", "lww"))
+        self.out("receipt", "verify", "lww")
+
     def test_taking_a_side_keeps_what_its_writer_changed_later(self):
         self.put("manual", {"count": 10, "status": "open", "note": ""})
         self.connect()

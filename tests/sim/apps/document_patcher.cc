@@ -67,16 +67,9 @@ class DocumentPatcher final : public Application {
 
   void patch(const ProcessPtr& process, const std::string& text) {
     if (faults_over() || process->has_failed) return;
-    UpdateCommand command;
-    command.key = document_;
-    command.retry = true;
-    command.patch = text;
     const Entry entry{
         document_, ExpectUnchanged{}, path_.empty() ? Op(PutOp{}) : field_op(path_, PutOp{}), {}};
-    command.make = [entry, text](const Record* current) {
-      return patch_entries(entry, current, text);
-    };
-    ask(process->agent, std::move(command),
+    ask(process->agent, patch_command(entry, text, /*retry=*/true),
         [this, process, items = process->items](const Delivery& delivery) {
           on_answer(*process, items, delivery);
         });

@@ -77,6 +77,7 @@ def do_offer(swarm, member, call):
                                is_unread="base" not in call and key not in member.received)
     member.unread.add(key)
     member.edited.discard(key)
+    member.overwritten.discard(key)
     return DONE
 
 
@@ -144,6 +145,7 @@ def answer_of(swarm, member, call, key, started):
         if kind_of(key).type == "register" and not call.get("dry_run"):
             member.unread.add(key)
             member.edited.discard(key)
+            member.overwritten.discard(key)
     stamp = report.since if compares_bases(key) else (*started, *swarm.now, *report.since)
     report = replace(report, stamp=stamp, run=member.run,
                      after_own_write=member.knows_own_write(key, report.base))

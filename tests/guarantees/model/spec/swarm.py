@@ -3,10 +3,10 @@
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
-from ..keys import kind_of, may_read, may_write
+from ..keys import FIELDS, kind_of, may_read, may_write
 from ..steps import LIBRARIES, STORAGE, TYPESCRIPT, keys_of
 from .strategies import is_ambiguous, voter
-from .values import OVERWRITES, Record, Refused, Seen, canonical, shown
+from .values import OVERWRITES, Date, Record, Refused, Seen, canonical, shown
 
 DONE = {"code": "committed"}
 
@@ -39,6 +39,7 @@ class Member:
     taken: dict = field(default_factory=dict)  # the version that such an offer has become
     won: dict = field(default_factory=dict)  # the version that an offer won after a later read
     edited: set = field(default_factory=set)  # keys that it has patched since offering them
+    overwritten: set = field(default_factory=set)  # and those that it has put or deleted since
     reading: set = field(default_factory=set)  # keys that leave `unread` once a read is confirmed
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
     patched: dict = field(default_factory=dict)  # the version that its last patch made
@@ -81,6 +82,7 @@ class Swarm:
     history: dict  # the versions of each key, oldest first
     members: dict  # including the client of the commands
     repeated: dict = field(default_factory=dict)  # the last timestamp of a key's unchanged version
+    named: dict = field(default_factory=dict)  # the same for a field that a patch left as it was
     reports: dict = field(default_factory=dict)  # each member's last one that a round has merged
     last_offered: dict = field(default_factory=dict)  # the version after an unread offer's round
     notes: dict = field(default_factory=dict)  # what rounds made of each member's last report
@@ -113,7 +115,7 @@ class Swarm:
         return sorted(key for key in self.state()
                       if self.at(key, step - 1).version != self.current(key).version)
 
-    def commit(self, key, record, writer, anew=False):
+    def commit(self, key, record, writer, anew=False, made=None):
         record = replace(record, version=self.current(key).version + 1, step=self.now[0],
                          writer=writer.split("~")[0] or writer)
         if record.value is None:
@@ -121,8 +123,22 @@ class Swarm:
                                              for name, share in self.current(key).shares.items()})
         if anew or record.value is None or self.current(key).value is None:
             record = replace(record, origin=record.version)
+        if kind_of(key).type == "register":
+            record = replace(record, dates=self._dates(key, record, made or record.stamp))
         self.history[key].append(record)
         return record
+
+    def _dates(self, key, record, stamp):
+        """A new document dates all fields. The name None stands for those that it lacks."""
+        before, date = self.current(key), Date(record.version, stamp)
+        is_new = None in (before.value, record.value)
+        changed = [name for name in FIELDS
+                   if is_new or before.value.get(name) != record.value.get(name)]
+        for name in changed:
+            self.named.pop((key, name), None)
+        if is_new:
+            return {None: date} | dict.fromkeys(record.value or (), date)
+        return before.dates | dict.fromkeys(changed, date)
 
     def ancestor(self, key, seen, of_put=False):
         """A deletion ends the ancestry."""

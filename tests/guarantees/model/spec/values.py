@@ -18,6 +18,12 @@ class Refused(Exception):
 
 
 @dataclass(frozen=True)
+class Date:
+    version: int
+    stamp: tuple
+
+
+@dataclass(frozen=True)
 class Record:
     """One version of a key. Versions are the model's own numbers, not revisions.
 
@@ -33,6 +39,7 @@ class Record:
     writer: str = ""
     shares: dict = field(default_factory=dict)  # each agent's Share of a counter
     origin: int = 0  # the version that created, restored or imported the value
+    dates: dict = field(default_factory=dict)  # of a document: each field's last change
 
     def __deepcopy__(self, memo):
         return self
@@ -57,7 +64,6 @@ class Entry:
     behind: tuple = ()  # of an edit: the entries that were queued before it
     lost_history: bool = False  # of an edit: its value was replaced
     had_document: bool = False  # of a patch: the key existed in its writer's view
-    viewed: dict = None  # of a patch: that document
     lost_part: bool = False  # it commits without some of its changes
     recalled: bool = False  # its condition refers to what an earlier process had received
     after_offer: bool = False  # of a put or delete: the key was offered, and not read since

@@ -1,4 +1,4 @@
-"""Writes that pass through the outbox: docs/start/guarantees.md and docs/features/validation.md."""
+"""Writes that pass through the outbox: docs/internals/writes.md and docs/features/validation.md."""
 
 from dataclasses import dataclass, replace
 
@@ -61,9 +61,9 @@ def make_entry(swarm, member, call):
     if "base" in call:
         named = swarm.at(key, call["base"].step)
         seen = Seen(named if named.live_version else Record())
-    if is_plain_patch(call) and key in member.received:
-        # An agent keeps the documents that it has read, but not those that it has put.
-        seen = swarm.choose([view, member.received[key]])
+    elif is_plain_patch(call) and key in member.received:
+        offered = key in member.unread - member.overwritten and not member.has_copy
+        seen = view if offered or view.record.value is None else member.received[key]
     entry = Entry(call, swarm.now, seen)
     entry.taken = member.taken.get(key, 0) if key in member.unread and "base" not in call else 0
     if member.remote and entry.taken and swarm.history[key][entry.taken].step == swarm.now[0]:
@@ -80,7 +80,6 @@ def make_entry(swarm, member, call):
         one.call["op"] != "delete" for one in view.own)
     entry.hidden |= op in ("insert", "erase") and replaced
     entry.behind = tuple(member.queued(key)) if op in EDITS else ()
-    entry.viewed = seen.value(positions=True) if op == "patch" else None
     entry.had_document = op == "patch" and view.value(positions=True) is not None
     if op in ("remove", "off", "rmfield") and "if_unchanged" not in call:
         # Removing what the received version lacks applies to the view.
@@ -160,6 +159,7 @@ def note_outcome(member, entry):
         member.unconfirmed.pop(key, None)
         member.doubts.pop(key, None)
         member.wrote_last.add(key)
+        member.overwritten.add(key)
         if not member.can_read(key):
             member.bases[key] = member.unheld[key] = entry.seen.then(entry).simplified()
         elif member.remembers:
@@ -207,6 +207,8 @@ def settle(swarm, member, write):
         current, stamp = swarm.current(key), entry.stamp
         patches_unseen = is_plain_patch(entry.call) and current.value is not None and (
             entry.seen.base()[0] != current.version)
+        if is_plain_patch(entry.call) and current.value is not None:
+            note_named(swarm, entry, current, value)
         # The manual leaves open whether a write that changes nothing makes a new version.
         if shown(key, value) == shown(key, current.value) and (
                 value is None or swarm.choose([False, True])):
@@ -218,7 +220,8 @@ def settle(swarm, member, write):
         merged = patches_unseen or (entry.call["op"] == "put" and value != entry.call["value"])
         entry.state, entry.replaced = "merged" if merged else "committed", current
         stamp = max(stamp, current.stamp) if merged else stamp
-        entry.record = swarm.commit(key, replace(current, value=value, stamp=stamp), member.name)
+        entry.record = swarm.commit(key, replace(current, value=value, stamp=stamp), member.name,
+                                    made=stamp if merged and not patches_unseen else entry.stamp)
     if any(entry.lost_part for entry in write.entries):
         return {"code": "conflict", "conflict": "field_conflict"}
     return {**DONE, "changed": any(entry.record for entry in write.entries)}
@@ -235,19 +238,51 @@ def resolve_put(entry, strategies, current, value, ancestor, alone):
     return result
 
 
-def resolve_patch(entry, strategies, current, value, alone):
-    """Fields that nobody else has changed apply, and the policy decides the others."""
-    viewed = entry.viewed or {}
-    contested = [name for name in entry.call["patch"]
-                 if current.value.get(name) not in (viewed.get(name), value.get(name))]
-    if not contested:
+def note_named(swarm, entry, current, value):
+    for name in entry.call["patch"]:
+        if current.value.get(name) == value.get(name):
+            field = entry.call["key"], name
+            swarm.named[field] = max(entry.stamp, swarm.named.get(field, ()))
+
+
+def find_rivals(swarm, entry, current, value):
+    """For each field that the patch changes, the times of the others' writes that it has missed."""
+    seen, rivals = entry.seen, {}
+    own = {one.record.version for one in seen.own if one.record}
+    for name in entry.call["patch"]:
+        # Whoever created the document has not removed the fields that it lacks.
+        date = current.dates.get(name, current.dates[None] if seen.record.value is not None else None)
+        missed = date and date.version > seen.record.version and date.version not in own
+        stamps = [date.stamp] if missed else []
+        stamps += [one for one in [swarm.named.get((entry.call["key"], name), ())]
+                   if one > entry.stamp]
+        if stamps and current.value.get(name) != value.get(name):
+            rivals[name] = stamps
+    return rivals
+
+
+def resolve_patch(swarm, entry, strategies, current, value, alone):
+    """Fields that nobody else has dated apply, and the policy decides each of the others."""
+    strongest = min if "fww" in strategies else max
+    rivals = {name: strongest(stamps)
+              for name, stamps in find_rivals(swarm, entry, current, value).items()}
+    if not rivals:
         return value
-    rest = {name: number for name, number in value.items() if name not in contested} | {
-        name: current.value[name] for name in contested if name in current.value}
+    rival = replace(current, stamp=strongest(rivals.values()))
+    ancestor = swarm.ancestor(entry.call["key"], entry.seen, of_put=True)
+    if strategies[0] == "merge" and ancestor is not None and all(
+            ancestor.get(name) != value.get(name) for name in rivals):
+        return resolve_put(entry, strategies, rival, apply(entry, ancestor, 0, None, None),
+                           ancestor, alone)
     try:
-        return resolve([one for one in strategies if one != "merge"], current, value, None,
+        return resolve([one for one in strategies if one != "merge"], rival, value, None,
                        entry.stamp, alone)
     except Refused as refusal:
+        by_time = {"lww", "fww"} & set(strategies)
+        lost = [name for name, stamp in rivals.items()
+                if not by_time or strongest(stamp, entry.stamp) == stamp]
+        rest = {name: number for name, number in value.items() if name not in lost} | {
+            name: current.value[name] for name in lost if name in current.value}
         if refusal.answer["code"] == "parked" or rest == current.value:
             raise
     entry.lost_part = True
@@ -276,9 +311,6 @@ def judge(swarm, member, entry, alone):
     if op == "put" and "base" not in call and (offered := offer_before(swarm, member, entry)):
         ancestor = swarm.ancestor(key, offered, of_put=True)
         concurrent |= ancestor not in (None, current.value)
-    if is_plain_patch(call) and any(one.call["op"] in OVERWRITES and one.state != "committed"
-                                    for one in seen.own):
-        concurrent |= swarm.choose([False, True])  # that write hid the current value
     if entry.taken and entry.taken == current.version:
         concurrent = changed = False
     entry.lost_history = op in EDITS and not seen.includes(current.origin)
@@ -304,8 +336,8 @@ def judge(swarm, member, entry, alone):
         if op in ("remove", "off", "rmfield") and is_kept and value != apply(
                 entry, current.value, current.version + 1, lambda version: True, swarm.choose):
             raise Refused("conflict", conflict="concurrent_update")
-        if is_plain_patch(call) and concurrent and current.value not in (None, value):
-            value = resolve_patch(entry, kind.strategies, current, value, alone)
+        if is_plain_patch(call) and current.value not in (None, value):
+            value = resolve_patch(swarm, entry, kind.strategies, current, value, alone)
         elif op not in OVERWRITES or checked or value == current.value:
             pass
         elif kind.type != "register":
