@@ -22,7 +22,7 @@ from replicas import REPLICAS
 from services import Coordinator
 
 FIRST_SEED = int(os.environ.get("OFFLINE_PARITY_SEED", 1))
-SEEDS = range(FIRST_SEED, FIRST_SEED + program.by_tier(300, 1500))
+SEEDS = range(FIRST_SEED, FIRST_SEED + program.by_tier(300, 5000))
 CONFIG = '[coordinator]\ndurability = "written"\n' + "".join(
     f'[[policy]]\nprefix = "{name}/"\nstrategy = "{name}"\n' + "history = 64\n" * (name == "merge")
     for name in POLICIES)
@@ -40,8 +40,8 @@ LISTINGS = {
     "proposal_list": ({"all": True}, "proposals", "id title state"),
     "agent_list": ({}, "agents", "profile unread"),
 }
-# In the view, what these do to changes that the application has not read depends on a CRDT's
-# metadata. Only a replica has that.
+# Until they are settled, what these show of changes that the application has not read depends on a
+# CRDT's metadata, as reserves do. Only a replica has that.
 NEED_METADATA = {"reset", "remove", "on", "off", "rmfield", "insert", "erase"}
 
 
@@ -73,28 +73,13 @@ def is_refusal(reply):
     return not reply.get("interrupted") and not outcome_in(reply).startswith(("commit", "parked"))
 
 
-def compared(case, python, typescript):
+def compared(case):
     """The names of the results that must be the same."""
-    names = {"view", "reads", "outcomes", "refused", "parked", "state"}
-    if case.online and case.missed and any(
-            call["op"] in NEED_METADATA or "beside" in call for call in case.writes):
-        names -= {"view", "reads"}
-    if any(call["op"] == "reserve" for call in case.missed):  # the reserves are metadata too
-        names -= {"view", "reads"}
-    # A replica rejects at once the positions and JSON Patches that do not fit its view. TypeScript
-    # leaves that to the coordinator, whose value may differ by then.
-    if python["misfits"] and (case.missed or case.before or case.after):
-        names &= {"view", "reads"}
-    # Only a replica can move the positions of an edit that counted on a refused write.
-    if python["refused"] and "conflict base_lost" in typescript["refused"]:
-        names &= {"view", "reads"}
-    # After its own patch, a replica bases a put on the version that it patched, although the
-    # application has not read that. TypeScript bases it on the read, and keeps more changes.
-    is_put = [call["op"] == "put" and "field" not in call for call in case.writes]
-    if case.policy == "merge" and case.online and case.missed and any(
-            call["op"] == "patch" and any(is_put[at:]) for at, call in enumerate(case.writes)):
-        names -= {"state"}
-    return sorted(names)
+    names = ["outcomes", "refused", "parked", "state"]
+    unread = case.online and case.missed and any(
+        call["op"] in NEED_METADATA or "beside" in call for call in case.writes)
+    has_reserves = any(call["op"] == "reserve" for call in case.missed)
+    return names if unread or has_reserves else ["view", "reads", *names]
 
 
 class Side:
@@ -147,9 +132,6 @@ class Side:
         self.await_status(link="attached", outbox=0)
         for prefix, call, reply in replies:
             reply = reply()
-            has_position = call["op"] in ("insert", "erase") or isinstance(call.get("patch"), list)
-            if has_position and reply.get("code") == "rejected" and "seq" not in reply:
-                self.found[prefix]["misfits"].append(call)
             if not restarts:
                 self.found[prefix]["outcomes"].append(outcome_in(reply))
             # Python keeps only the refusals that nobody gets, and TypeScript all after an outage.
@@ -234,7 +216,7 @@ class OfflineParityTest(program.Case):
         for prefix, case in {"": Case([]), **named}.items():  # "" has the results without a key
             expected, found = python.found[prefix], typescript.found[prefix]
             lines = [f"  {name} in Python: {expected[name]}\n    in TypeScript: {found[name]}"
-                     for name in compared(case, expected, found) if expected[name] != found[name]]
+                     for name in compared(case) if expected[name] != found[name]]
             if lines:
                 differences.append("\n".join([f"{prefix}{case}", *lines]))
         if differences:

@@ -14,9 +14,9 @@ set(environment "WAGGLE_TYPESCRIPT=${package}" "PYTHONPATH=${python_path}"
 waggle_add_test(typescript_pack
   COMMAND "${PROJECT_SOURCE_DIR}/bindings/typescript/pack.sh" "${package}")
 waggle_python_tests(typescript ${environment})
-foreach(name IN ITEMS agent_test browser_test encoding_test faults_test large_values_test
-    local_copy_test network_test offline_test page_end_test rejoin_test returning_test
-    shared_text_test slow_link_test tabs_test task_trees_test typing_test work_test)
+foreach(name IN ITEMS agent_test browser_test callers_test encoding_test faults_test
+    large_values_test local_copy_test network_test offline_test page_end_test rejoin_test
+    returning_test shared_text_test slow_link_test tabs_test task_trees_test typing_test work_test)
   waggle_add_test(typescript_${name} COMMAND node ${name}.mjs ENVIRONMENT ${environment})
 endforeach()
 

@@ -70,6 +70,31 @@ await scenario(
 );
 
 await scenario(
+  "the async functions of a page lose no conditional increment",
+  async (swarm) => {
+    const page = await openTab(swarm);
+    const count = async (options) => {
+      const agent = await window.waggle.Agent.connect(options);
+      const add = async () => {
+        for (;;) {
+          const number = (await agent.get("count")) ?? 0;
+          try {
+            return await agent.put("count", number + 1, { if_unchanged: true });
+          } catch (error) {
+            if (!(error instanceof window.waggle.Conflict)) throw error;
+          }
+        }
+      };
+      await Promise.all(Array.from({ length: 20 }, add));
+    };
+    await page.evaluate(count, { url: swarm.url, timeout: PATIENCE });
+    assert.equal(await swarm.client().get("count"), 20);
+    await page.close();
+  },
+  flags,
+);
+
+await scenario(
   "more streams and waits than six connections, in two tabs, block nothing",
   async (swarm) => {
     const tabs = [await openTab(swarm), await openTab(swarm)];

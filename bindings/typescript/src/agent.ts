@@ -1,4 +1,5 @@
 import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
+import { CallerReads } from "./caller_reads.js";
 import { returnOf, Wait } from "./calls.js";
 import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { FROM_START } from "./changes.js";
@@ -113,6 +114,9 @@ function hasState(copy: OpenCopy | undefined): boolean {
 /** A member of a swarm. It can also vote, answer rounds, and keep claims and tasks. */
 export class Agent extends Client {
   protected override calls: MemberCalls;
+  protected override callerReads = new CallerReads((key) =>
+    this.calls.received.newestOf(key, this.offline?.bases.seen),
+  );
   private readonly membership: Membership;
   private readonly hub = new EventHub();
   private readonly claims = new HeldClaims();
@@ -203,7 +207,7 @@ export class Agent extends Client {
     // A new membership does not know the token of an earlier task.
     const lease =
       (outcome || name === "claim_renew") && this.openTasks.get(pattern ?? `~task/${task_id}`);
-    if (!lease) return this.dispatch(name, args);
+    if (!lease) return this.callerReads.run(name, Object(args), () => this.dispatch(name, args));
     const reply = this.dispatch(name, {
       ...args,
       token: token ?? lease.grant.token,
@@ -363,7 +367,9 @@ export class Agent extends Client {
   events<Name extends AgentEvent["event"]>(...names: Name[]): Feed<AgentEvent & { event: Name }> {
     const wanted = ({ event }: AgentEvent) => names.length === 0 || names.includes(event as Name);
     const produce = (stop: AbortSignal) => this.handOver(this.hub.subscribe(wanted, stop));
-    const feed = new Feed(produce, this.connection.closed);
+    const feed = new Feed(produce, this.connection.closed, undefined, () =>
+      this.callerReads.follow(),
+    );
     return feed as Feed<AgentEvent & { event: Name }>;
   }
 
@@ -462,6 +468,7 @@ export class Agent extends Client {
         this.calls.received.note(op, args, reply, seen); // for offers
       },
       isOnline: () => this.online,
+      isReplacing: (key) => this.calls.isReplacing(key),
       emit: (event) => this.emit(event),
       withToken: (op, args) => this.withToken(op, args),
       afterWrites: (key) => this.currentCursor(key),

@@ -1,3 +1,4 @@
+import type { CallerReads } from "./caller_reads.js";
 import { ACQUIRING, type Calls, type RunOptions, writeName } from "./calls.js";
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Change, followBatches, FROM_START } from "./changes.js";
@@ -77,6 +78,8 @@ function checkedDecision(proposal: ProposalInfo): ProposalInfo {
 export class Client extends Operations {
   protected readonly connection: Connection;
   protected calls: Calls;
+  /** Only an agent has them. */
+  protected callerReads: CallerReads | undefined;
   protected runningHandlers = 0; // of state requests
   private readonly privacyGuard = new PrivacyGuard();
   protected readonly openWrites: OpenWrites;
@@ -168,11 +171,14 @@ export class Client extends Operations {
   ): Promise<Replies["put"]> {
     Object.assign(options, this.attemptArgument());
     options.token ??= options.ephemeral ? undefined : this.calls.claims?.tokenFor(key);
-    const result = this.withBasis("put", { ...options, key }, (basis) =>
-      this.uploads.put({ ...options, key, value: source }, signal, async (encoded) =>
-        this.runInOrder("put", await encoded, { signal, basis, held: true }),
-      ),
-    );
+    const args = { ...options, key };
+    const put = () =>
+      this.withBasis("put", args, (basis) =>
+        this.uploads.put({ ...args, value: source }, signal, async (encoded) =>
+          this.runInOrder("put", await encoded, { signal, basis, held: true }),
+        ),
+      );
+    const result = this.callerReads?.run("put", args as JsonObject, put) ?? put();
     this.longWrites.add(result);
     const reply = this.openWrites.track(key, result).finally(() => this.longWrites.delete(result));
     return reply as Promise<Replies["put"]>;
@@ -245,7 +251,7 @@ export class Client extends Operations {
     const { received } = this.calls;
     if (options.received && !received)
       throw new Rejected("a client remembers no versions; use an Agent, or if_version");
-    const shown = received ? [received.shownBy(options)] : [];
+    const shown = received ? [received.shownBy(options), this.callerReads!] : [];
     const copy = new LocalCopy(
       this.connection,
       afterWrites,

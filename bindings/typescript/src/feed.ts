@@ -10,6 +10,8 @@ export class Feed<T> implements AsyncIterableIterator<T> {
     produce: (signal: AbortSignal) => AsyncIterable<T>,
     closed: AbortSignal,
     signal?: AbortSignal,
+    /** Is called by next() at once. Its result is called when the item has come. */
+    private readonly onNext?: () => () => void,
   ) {
     this.scope = new Scope(closed, signal);
     this.items = produce(this.scope.signal)[Symbol.asyncIterator]();
@@ -18,7 +20,9 @@ export class Feed<T> implements AsyncIterableIterator<T> {
   async next(): Promise<IteratorResult<T, undefined>> {
     try {
       this.scope.signal.throwIfAborted();
+      const onItem = this.onNext?.();
       const item = await this.items.next();
+      onItem?.();
       if (!item.done) return item;
     } catch (error) {
       this.close();

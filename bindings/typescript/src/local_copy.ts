@@ -83,7 +83,7 @@ export class LocalCopy<T = Value> {
     private readonly afterWrites: () => Promise<unknown>,
     readonly pattern: string,
     private readonly options: LocalCopyOptions<T>,
-    private readonly shown: ShownVersions[],
+    private readonly shown: Pick<ShownVersions, "add" | "addListing">[],
     private readonly storage?: CopyStorage,
   ) {
     if (storage && options.saved)

@@ -138,6 +138,12 @@ export class MemberCalls implements Calls {
     }
   }
 
+  isReplacing(key: string): boolean {
+    return this.blocking
+      .keys()
+      .some(({ name, changes }) => OPERATIONS[name].receives && changes?.includes(key));
+  }
+
   settled(): Promise<unknown> {
     const short = [...this.blocking].filter(([{ allowed }]) => allowed === 0);
     return Promise.allSettled(short.map(([, result]) => result));

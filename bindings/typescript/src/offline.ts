@@ -46,6 +46,8 @@ export interface OfflineOwner {
   readonly openWrites: OpenWrites;
   onCommit(write: QueuedWrite, reply: JsonObject, seen?: JsonObject[]): void;
   isOnline(): boolean;
+  /** Whether an unanswered call that is not queued, such as a restore, replaces the key's value. */
+  isReplacing(key: string): boolean;
   emit(event: AgentEvent): void;
 }
 
@@ -190,8 +192,9 @@ export class Offline {
     if (Object.hasOwn(args, "key") && (typeof args.key !== "string" || !args.key))
       throw new Rejected(`${op} needs a key`);
     const entries = entriesOf(op, args);
+    const counted = bases || entries.length !== 1 ? undefined : this.bases.countedIn(entries[0]!);
     bases ??= entries.map((entry) => this.bases.of(entry));
-    const write = this.outboxes.own.add({ op, args, bases, madeAt: Date.now() });
+    const write = this.outboxes.own.add({ op, args, bases, counted, madeAt: Date.now() });
     if (isOnline()) write.madeIn = membership.latest;
     // One wait covers all writes of this turn.
     if (!this.storing) {

@@ -10,10 +10,11 @@ import type { Call } from "./call_lines.js";
 import { backOff } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import type { Position } from "./cursors.js";
-import { Conflict, isTemporary, Overloaded, Timeout, WaggleError } from "./errors.js";
+import { isTemporary, Overloaded, Rejected, Timeout, WaggleError } from "./errors.js";
 import { type JsonObject, parseJson, stringify } from "./json.js";
 import type { Membership } from "./membership.js";
 import { QueuedWrite, type StoredWrite } from "./queued_write.js";
+import { rebuildEdits, type Rebuilt } from "./rebuilt_edits.js";
 import { newOutboxId } from "./recovery.js";
 import { padded, type Part, type RowChange, type Storage } from "./storage.js";
 import { mayBeLarge, type Uploads } from "./uploads.js";
@@ -24,6 +25,8 @@ const PENDING_MAX = 100_000;
 const PENDING_BYTES_MAX = 256 * 2 ** 20;
 const SETTLED_BYTES_MAX = 16 * 2 ** 20;
 const SETTLED_TIME = 2 * 86_400_000;
+// Each refusal rebuilds all edits behind it, so a long queue with many refusals is given up.
+const REBUILDS_MAX = 100_000;
 const REFUSED: Position = { epoch: "", revision: 0 };
 
 /** What other tabs need to know of an outbox. Times are by Date.now(). */
@@ -80,6 +83,7 @@ export class Outbox implements Part {
     rows: [] as RowChange[],
   };
   private lacksRoom = false;
+  private rebuilds = 0; // since it was last empty
 
   constructor(
     private readonly owner: OutboxOwner,
@@ -142,10 +146,11 @@ export class Outbox implements Part {
     const { state, owner } = this;
     if (state.pending >= PENDING_MAX || this.pendingBytes >= PENDING_BYTES_MAX)
       throw new Overloaded(`the outbox is full: ${state.pending} writes are pending`);
-    const write = new QueuedWrite(this, { ...made, number: state.next++ });
+    if (this.open.size === 0) this.rebuilds = 0;
+    const write = new QueuedWrite(this, { ...made, number: state.next++, after: undefined });
     for (const key of write.positional) {
-      const earlier = this.writesOf(key).at(-1);
-      if (earlier && !earlier.result) write.after = Math.max(write.after ?? 0, earlier.number);
+      const [earlier] = this.lastOpen(key, 1);
+      if (earlier) write.after = Math.max(write.after ?? 0, earlier.number);
     }
     this.index(write);
     if (owner.storage) {
@@ -247,6 +252,16 @@ export class Outbox implements Part {
         if (!lists.get(key)?.push(write)) lists.set(key, [write]);
   }
 
+  /** The last writes of a key that have no result, the latest first. */
+  private lastOpen(key: string, count: number): QueuedWrite[] {
+    const [writes, open] = [this.writesOf(key), [] as QueuedWrite[]];
+    for (let at = writes.length - 1; at >= 0 && open.length < count; at--) {
+      if (writes[at]!.result?.revision) break;
+      if (!writes[at]!.result) open.push(writes[at]!);
+    }
+    return open;
+  }
+
   private forget(writes: QueuedWrite[]): void {
     const gone = new Set(writes);
     for (const write of writes) this.settledBytes -= write.bytes;
@@ -265,9 +280,12 @@ export class Outbox implements Part {
     let args = mayBeLarge(op, write.args) ? undefined : write.args;
     let upload: Promise<void> | undefined;
     // The coordinator refuses an edit only along a chain of `after`, so it waits for other writes.
-    const unchained = write.positional.flatMap((key) => {
-      const [first, second] = [-3, -2].map((at) => this.writesOf(key).at(at));
-      return first && second!.after !== first.number ? [first] : [];
+    const awaited = write.keys.flatMap((key) => {
+      const [, previous, earlier] = this.lastOpen(key, 3);
+      if (write.positional.includes(key))
+        return earlier && previous!.after !== earlier.number ? [earlier] : [];
+      // An edit that is rebuilt is sent again, and no later write of its key may have passed it.
+      return previous?.counted && previous.after ? [previous] : [];
     });
     const call: Call = {
       line: () => {
@@ -287,7 +305,7 @@ export class Outbox implements Part {
         return { ...args, op, outbox } as JsonObject;
       },
       isReady: () => {
-        if (unchained.some(({ result }) => !result)) return false;
+        if (awaited.some(({ result }) => !result)) return false;
         if (write.isStored && !args)
           upload ??= this.upload(write).then((small) => ((args = small), membership.sendReady()));
         return write.isStored && !!args;
@@ -346,25 +364,64 @@ export class Outbox implements Part {
       return this.end(write, result, reply);
     }
     // The positions of the edits behind it depend on its effect.
-    const refused = new Set([write]);
+    const dependents = new Set<QueuedWrite>();
     const keys = new Set(write.keys);
     for (const key of keys)
       for (const later of this.writesOf(key)) {
         if (later.result || (later.after ?? 0) < write.number) continue;
-        refused.add(later);
+        dependents.add(later);
         for (const other of later.keys) keys.add(other);
       }
+    const isKnown = !(outcome instanceof Timeout) && write.isStored;
+    // If the text or list is gone, so are the positions of the later edits.
+    const isGone = outcome.reply.conflict === "delete_update" && write.positional.length > 0;
+    const sharesFate = (one: QueuedWrite) => !isKnown || (isGone && !!one.bases[0]?.counted);
+    const lost = new Set([write, ...dependents.values().filter(sharesFate)]);
+    const edits = keys.size === 1 ? dependents.difference(lost) : new Set<QueuedWrite>();
+    const rebuilt = this.rebuild(write, outcome, lost, edits);
     const text = `an earlier write that this edit builds on has failed: ${outcome.message}`;
-    const consequence =
-      outcome instanceof Timeout || !write.isStored
-        ? outcome
-        : new Conflict(text, { reason: "base_lost" });
+    const consequence = new Rejected(text, { reason: "base_lost" });
+    const refused = [write, ...dependents].filter((one) => !rebuilt.has(one));
     // A listener of the first may write again, and must find none of them pending.
-    for (const one of refused) one.result = REFUSED;
-    for (const one of refused) this.end(one, REFUSED, one === write ? outcome : consequence);
+    for (const one of [...refused, ...rebuilt.keys()]) one.result = REFUSED;
+    for (const [old, changes] of rebuilt) {
+      this.remove(old);
+      this.noteResult(old, REFUSED, {});
+      old.passOn(this.add({ ...old.toStored(), ...changes }));
+    }
+    for (const one of refused) this.end(one, REFUSED, lost.has(one) ? outcome : consequence);
+  }
+
+  /** The changes of the edits, and none for the writes that have waited for them. */
+  private rebuild(
+    refused: QueuedWrite,
+    { reply }: WaggleError,
+    lost: Set<QueuedWrite>,
+    edits: Set<QueuedWrite>,
+  ): Map<QueuedWrite, Partial<Rebuilt>> {
+    if (edits.size === 0) return new Map();
+    const key = refused.keys[0]!;
+    const writes = this.writesOf(key);
+    const record = refused.overwrites(key) && (reply.committed as JsonObject | undefined);
+    const stayed = record ? { record, epoch: this.owner.membership.writes.epoch! } : undefined;
+    const rebuilt = rebuildEdits(key, writes, lost, edits, stayed);
+    const [first] = rebuilt.keys();
+    const again = writes
+      .slice(first ? writes.indexOf(first) : writes.length)
+      .filter((one) => !one.result && (rebuilt.has(one) || !(edits.has(one) || lost.has(one))));
+    this.rebuilds += again.length;
+    // A group would fall behind the later writes of its other keys.
+    if (this.rebuilds > REBUILDS_MAX || again.some(({ keys }) => keys.length > 1)) return new Map();
+    return new Map(again.map((one) => [one, rebuilt.get(one) ?? {}]));
   }
 
   private end(write: QueuedWrite, result: Position, outcome: JsonObject | WaggleError): void {
+    this.remove(write);
+    this.noteResult(write, result, outcome);
+    write.noteOutcome(outcome);
+  }
+
+  private remove(write: QueuedWrite): void {
     write.withdraw();
     this.state.pending--;
     this.pendingBytes -= write.bytes;
@@ -373,8 +430,6 @@ export class Outbox implements Part {
       this.open.delete(write);
       this.forget([write]);
     }
-    this.noteResult(write, result, outcome);
-    write.noteOutcome(outcome);
   }
 
   private noteResult(

@@ -20,6 +20,8 @@ export interface StoredWrite {
   readonly bases: JsonObject[];
   /** The unsettled write that its positions depend on. */
   after?: number | undefined;
+  /** Of an edit that can be rebuilt: the committed text or list that its positions count in. */
+  readonly counted?: { version: number; length: number } | undefined;
   /** Where it had committed before a restore. */
   lostAt?: string | undefined;
 }
@@ -76,6 +78,7 @@ export class QueuedWrite implements StoredWrite {
   readonly args: JsonObject;
   readonly bases: JsonObject[];
   after: number | undefined;
+  readonly counted: StoredWrite["counted"];
   lostAt: string | undefined;
   readonly entries: JsonObject[];
   readonly keys: string[];
@@ -98,10 +101,10 @@ export class QueuedWrite implements StoredWrite {
 
   constructor(
     readonly outbox: Outbox,
-    { number, madeAt, op, args, bases, after, lostAt }: StoredWrite,
+    { number, madeAt, op, args, bases, after, counted, lostAt }: StoredWrite,
   ) {
     [this.number, this.madeAt, this.op, this.args] = [number, madeAt, op, args];
-    [this.bases, this.after, this.lostAt] = [bases, after, lostAt];
+    [this.bases, this.after, this.counted, this.lostAt] = [bases, after, counted, lostAt];
     this.entries = entriesOf(op, args);
     this.keys = this.entries.map(({ key }) => key as string);
     this.bytes = sizeOf(args) + BYTES_PER_WRITE;
@@ -132,8 +135,15 @@ export class QueuedWrite implements StoredWrite {
   }
 
   toStored(): StoredWrite {
-    const { number, madeAt, op, args, bases, after, lostAt } = this;
-    return { number, madeAt, op, args, bases, after, lostAt };
+    const { number, madeAt, op, args, bases, after, counted, lostAt } = this;
+    return { number, madeAt, op, args, bases, after, counted, lostAt };
+  }
+
+  /** The other write takes its place for whoever waits. */
+  passOn(next: QueuedWrite): void {
+    const { moments, listeners, onRefusal, madeIn } = this;
+    Object.assign(next, { moments, listeners, onRefusal, madeIn });
+    this.moments = this.listeners = this.onRefusal = undefined;
   }
 
   noteStored(): void {

@@ -1,6 +1,7 @@
 // The versions that the application received last. The server follows them too, but must be told
 // after a rejoin, after a read from a local copy, and when later reads have overtaken a write.
 
+import type { NewestOf } from "./caller_reads.js";
 import { parseCursor, type Position } from "./cursors.js";
 import { Conflict, Rejected } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
@@ -115,11 +116,19 @@ export class ReceivedVersions {
       if (before?.before) before.before.before = undefined;
       if (record.exists === false && args.field === undefined)
         this.add({ key: key!, version: revision, read_at: revision, deleted: true });
-      else if (version !== undefined && !record.ephemeral && record.field !== undefined)
+      else if (version && !record.ephemeral && record.field !== undefined)
         this.addField({ key, version, read_at: version, field: record.field } as JsonObject);
-      else if (version !== undefined && !record.ephemeral)
+      else if (version && !record.ephemeral)
         this.add({ key, version, read_at: version, type } as JsonObject).before = before;
     }
+  }
+
+  /** `copies` has the reads from local copies that count. */
+  newestOf(key: string, copies = this.fromCopies): ReturnType<NewestOf> {
+    const known = this.versions.get(key);
+    const item = (copies && this.newerIn(copies, key)) ?? known?.item;
+    if (!item || Number(item.version) <= Number(known?.written?.item.version)) return undefined;
+    return { version: Number(item.version), deleted: item.deleted === true };
   }
 
   /** The read of these records has failed after all. */

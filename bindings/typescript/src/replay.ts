@@ -211,13 +211,17 @@ export function fieldOf({ field = [] }: JsonObject): string[] {
   return [field].flat() as string[];
 }
 
-/** The members at the top of a document that a call may replace, or undefined for all of them. */
-export function membersReplaced(args: JsonObject): string[] | undefined {
-  const { patch } = args;
-  if (args.field !== undefined || patch === undefined) return fieldOf(args).slice(0, 1);
-  if (!Array.isArray(patch)) return Object.keys(Object(patch));
+/** The members at the top of a document that a JSON Patch names, or undefined for all of them. */
+export function membersNamed(patch: Json[]): string[] | undefined {
   const pointers = patch.flatMap((step) => [Object(step).path, Object(step).from ?? []].flat());
   return pointers.includes("") ? undefined : pointers.map((pointer) => namesIn(pointer)[0]!);
+}
+
+/** An edit turns an empty string or array into a text or list. */
+export function startsSequence(held: Typed | undefined, op: string, args: JsonObject): boolean {
+  const isEmpty = (held?.value === "" && args.text) || (sameJson(held?.value, []) && args.elements);
+  const isEdit = /^(insert|append)$/.test(op) && fieldOf(args).length === 0;
+  return !!isEmpty && isEdit && /^(text|json)$/.test(held!.type);
 }
 
 /** Returns the same value if the write would be refused. It changes none of its arguments. */
@@ -225,13 +229,7 @@ export function replay(held: Typed | undefined, op: string, args: JsonObject): T
   if (!Object.hasOwn(RULES, op)) return held;
   const [newType, fits, edit] = RULES[op]!;
   const path = fieldOf(args);
-  const isEmpty = (held?.value === "" && args.text) || (sameJson(held?.value, []) && args.elements);
-  const starts =
-    path.length === 0 &&
-    isEmpty &&
-    /^(insert|append)$/.test(op) &&
-    /^(text|json)$/.test(held!.type);
-  const kept = starts ? undefined : held;
+  const kept = startsSequence(held, op, args) ? undefined : held;
   if (kept && !(path.length > 0 ? /^(map|json)$/ : fits).test(kept.type)) return held;
   // A named type must be the key's, and JSON takes only an operation's default type.
   if (kept && args.type && /^(incr|add|remove|on|off)$/.test(op) && kept.type !== "map") {

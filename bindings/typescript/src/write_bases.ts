@@ -1,5 +1,5 @@
-// Finds the base of a queued write: the version of its key that the application had seen. The rules
-// are those of a replica, which tests/guarantees/offline_parity_test.py checks.
+// Finds the base of a queued write: the version of its key that the application had seen. It follows
+// the table in docs/internals/writes.md, as a replica does.
 
 import { isBefore, parseCursor, type Position } from "./cursors.js";
 import { Rejected } from "./errors.js";
@@ -8,11 +8,12 @@ import type { OperationName } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import { cloneJson, type Json, type JsonObject, sameJson, sizeOf } from "./json.js";
 import type { OpenCopy } from "./local_copy.js";
-import type { Membership } from "./membership.js";
+import type { OfflineOwner } from "./offline.js";
 import type { Outboxes } from "./outboxes.js";
 import type { PendingView } from "./pending_view.js";
-import { hasPosition } from "./queued_write.js";
-import { fieldOf, membersReplaced, replay } from "./replay.js";
+import { hasPosition, type QueuedWrite, type StoredWrite } from "./queued_write.js";
+import { countedIn } from "./rebuilt_edits.js";
+import { fieldOf, membersNamed, replay, startsSequence, type Typed } from "./replay.js";
 import { type Shown, ShownVersions } from "./shown_versions.js";
 import { valueOf } from "./values.js";
 
@@ -22,10 +23,10 @@ function fieldKey(key: string, args: JsonObject): string {
   return `${key}\0${JSON.stringify(fieldOf(args))}`;
 }
 
-/** Whether the write removes a part of a set, map or flag that this version lacks. */
+/** Whether the write removes a part that this version lacks, or sets a flag as it is there. */
 function removesNothing(entry: JsonObject, record: JsonObject | undefined): boolean {
   const op = String(entry.op);
-  if (!/^(remove|rmfield|off)$/.test(op) && !(op === "delete" && entry.field !== undefined))
+  if (!/^(remove|rmfield|on|off)$/.test(op) && !(op === "delete" && entry.field !== undefined))
     return false;
   if (!record) return true;
   if (record.type === "json" || (record.value ?? record.fields) === undefined) return false;
@@ -33,11 +34,25 @@ function removesNothing(entry: JsonObject, record: JsonObject | undefined): bool
   return sameJson(replay(held, op, entry)?.value, held.value);
 }
 
-/** Undefined unless the document is an object. */
-function membersOf(document: Json, names: string[] | undefined): [string, Json][] | undefined {
-  if (Object(document) !== document || Array.isArray(document)) return undefined;
-  const object = document as JsonObject;
-  return names?.filter((name) => Object.hasOwn(object, name)).map((name) => [name, object[name]!]);
+/** Whether the write means the same in the newest version as in the one that was seen. */
+function actsOnView(entry: JsonObject, seen: Shown, view: Shown, knowsOnlyOwn: boolean): boolean {
+  const op = String(entry.op);
+  if (!view.record)
+    return (
+      !/^(put|setfield|delete|insert|erase)$/.test(op) || (knowsOnlyOwn && !hasPosition(entry))
+    );
+  return (
+    op === "append" ||
+    (op === "add" && view.record.type === "remove-wins-set") ||
+    removesNothing(entry, seen.record)
+  );
+}
+
+/** The part of a document that a JSON Patch names. */
+function partNamed(document: Json, patch: Json[]): Json {
+  const names = membersNamed(patch);
+  if (!names || Object(document) !== document || Array.isArray(document)) return document;
+  return Object.fromEntries(Object.entries(document!).filter(([name]) => names.includes(name)));
 }
 
 export class WriteBases {
@@ -46,7 +61,7 @@ export class WriteBases {
   readonly copies = new Set<OpenCopy>();
 
   constructor(
-    private readonly owner: { membership: Membership; isOnline(): boolean },
+    private readonly owner: Pick<OfflineOwner, "membership" | "isOnline" | "isReplacing">,
     private readonly outboxes: Outboxes,
     private readonly view: PendingView,
   ) {}
@@ -86,9 +101,10 @@ export class WriteBases {
     const parts: JsonObject = fields ? { fields } : value === undefined ? {} : { value };
     const isKept =
       /^(json|map)$|(set|flag)$/.test(String(type)) && sizeOf(parts) <= READ_DOCUMENT_MAX;
-    const document = isKept ? cloneJson(parts) : {};
-    const kept =
-      version === undefined || deleted ? undefined : ({ version, type, ...document } as JsonObject);
+    const isSequence = /^(shared-text|list)$/.test(String(type)) && value !== undefined;
+    const length = isSequence ? { length: [...(value as string)].length } : {};
+    const document = isKept ? cloneJson(parts) : length;
+    const kept = !version || deleted ? undefined : ({ version, type, ...document } as JsonObject);
     this.seen.add(field === undefined ? key : fieldKey(key, record), kept, at);
     this.notePosition(at);
   }
@@ -98,92 +114,90 @@ export class WriteBases {
     if (at.epoch === state.latest?.epoch && at.revision > state.latest.revision) state.latest = at;
   }
 
+  /** The base of a queued write; see docs/clients/http-members.md. */
+  of(entry: JsonObject): JsonObject {
+    const seen = this.lastSeen(entry);
+    const at = seen?.at ?? this.outboxes.own.state.latest;
+    const base: JsonObject = at?.revision ? { cursor: `${at.epoch}@${at.revision}` } : {};
+    if (!seen) {
+      const namesVersion = (entry.base ?? entry.as_of) !== undefined;
+      const needsRead = entry.if_unchanged || (hasPosition(entry) && !this.owner.isOnline());
+      if (needsRead && !namesVersion)
+        throw new Rejected(
+          `this ${entry.op} needs a local copy or an earlier read of '${entry.key}'`,
+        );
+      base.unread = true;
+    } else if (!seen.record) {
+      base.absent = true;
+    }
+    if (hasPosition(entry) && seen && this.countsUnits(entry, seen)) base.counted = true;
+    const document = this.documentOf(entry, seen ?? { at: at ?? { epoch: "", revision: 0 } });
+    return document === undefined ? base : { ...base, document };
+  }
+
+  /** Undefined unless the write is an edit of a version whose length is known. */
+  countedIn(entry: JsonObject): StoredWrite["counted"] {
+    if (!hasPosition(entry) || (entry.base ?? entry.as_of) !== undefined) return undefined;
+    const seen = this.lastSeen(entry);
+    if (!seen?.record) return seen && { version: seen.at.revision, length: 0 };
+    return countedIn(seen.record, entry);
+  }
+
   private lastSeen(entry: JsonObject): Shown | undefined {
     const key = entry.key as string;
-    const [read, copied] = [this.seen.lookUp(key), this.copyOf(key)?.confirmed(key)];
-    let whole = read ?? copied;
-    // An own put or deletion keeps its base, until a read has followed its commit.
-    const own = this.outboxes.own.lastOverwriteOf(key);
-    const committed = own?.result?.revision;
-    const isOwn =
-      own && (!committed || (own.isSettledHere && committed > (read?.at.revision ?? 0)));
-    if (isOwn) {
-      const { cursor = "", absent } = own.bases[own.keys.indexOf(key)]!;
-      const at = parseCursor(String(cursor));
-      // The write replaces the value, so any will do.
-      const unknown = absent ? undefined : { version: at.revision, type: "json", value: null };
-      whole = {
-        at,
-        record: Number(whole?.record?.version) <= at.revision ? whole!.record : unknown,
-      };
-    }
-    // As in a replica, the newest version is the base if the write cannot overwrite a concurrent change.
-    if (copied && !entry.if_unchanged && isBefore(whole!.at, copied.at)) {
-      const { op } = entry;
-      const needsRead = /^(put|setfield|delete|insert|erase)$/.test(String(op));
-      const knowsOnlyOwn = isOwn && (committed ? copied.at.revision >= committed : !read);
-      const takesNewest = copied.record
-        ? op === "append" ||
-          (op === "add" && copied.record.type === "remove-wins-set") ||
-          (op === "patch" && knowsOnlyOwn && committed) ||
-          removesNothing(entry, whole!.record)
-        : !needsRead || (knowsOnlyOwn && !hasPosition(entry));
-      if (takesNewest) return copied;
+    // It follows that call, whose version is not known yet.
+    if (!entry.if_unchanged && this.owner.isReplacing(key)) return undefined;
+    const [read, view] = [this.seen.lookUp(key), this.copyOf(key)?.confirmed(key)];
+    const own = this.ownOverwrite(key, read, read ?? view);
+    const whole = own?.base ?? read ?? view;
+    if (view && !entry.if_unchanged && isBefore(whole!.at, view.at)) {
+      const knowsOnlyOwn = !!own && (own.committed ? view.at.revision >= own.committed : !read);
+      if (actsOnView(entry, whole!, view, knowsOnlyOwn)) return view;
     }
     const field =
       entry.field === undefined ? undefined : this.seen.lookUp(fieldKey(key, entry), false);
     return field && field.at.revision > (whole?.at.revision ?? -1) ? field : whole;
   }
 
-  of(entry: JsonObject): JsonObject {
-    const [key, { op }, { own }] = [entry.key as string, entry, this.outboxes];
-    const seen = this.lastSeen(entry);
-    const at = seen?.at ?? own.state.latest;
-    const base: JsonObject = at?.revision ? { cursor: `${at.epoch}@${at.revision}` } : {};
-    if (!seen) {
-      const namesVersion = (entry.base ?? entry.as_of) !== undefined;
-      const needsRead = entry.if_unchanged || (hasPosition(entry) && !this.owner.isOnline());
-      if (needsRead && !namesVersion)
-        throw new Rejected(`this ${op} needs a local copy or an earlier read of '${key}'`);
-      // It has seen the members that its own writes have set.
-      const [written, names] = [
-        this.view.of(key, undefined, at?.revision ?? 0),
-        membersReplaced(entry),
-      ];
-      const members = written?.type === "json" ? membersOf(written.value!, names) : undefined;
-      if (members?.length && members.length === names!.length)
-        base.document = cloneJson(Object.fromEntries(members));
-      return { ...base, unread: true };
-    }
-    const { record } = seen;
-    if (!record) base.absent = true;
-    if (hasPosition(entry)) {
-      const isReplaced = own
-        .writesOf(key)
-        .some(
-          (one) =>
-            (one.result?.revision ?? Infinity) > at!.revision &&
-            !/^(insert|erase|append)$/.test(one.op),
-        );
-      if (/^(shared-text|list)$/.test(String(record?.type)) && !isReplaced) base.counted = true;
-    }
-    if (op === "put" && entry.field === undefined) return base;
-    let shown =
-      !record || (record.type === "json" && "value" in record)
-        ? this.view.of(key, record, at!.revision)
-        : undefined;
-    // A copy that is further tells whether the key holds a document.
-    const copied = this.copyOf(key)?.confirmed(key);
-    if (copied && isBefore(at!, copied.at) && copied.record?.version !== record?.version) {
-      const current = this.view.of(key, copied.record, copied.at.revision);
-      if (current?.type !== "json") return base;
-      if (shown?.type !== "json") shown = op === "patch" ? { type: "json", value: {} } : current;
-    }
+  /** Later writes share the base of an own put or deletion, until a read has followed its commit. */
+  private ownOverwrite(key: string, read: Shown | undefined, known: Shown | undefined) {
+    const write = this.outboxes.own.lastOverwriteOf(key);
+    const committed = write?.result?.revision;
+    if (!write || (committed && !(write.isSettledHere && committed > (read?.at.revision ?? 0))))
+      return undefined;
+    const { cursor = "", absent } = write.bases[write.keys.indexOf(key)]!;
+    const at = parseCursor(String(cursor));
+    // The write replaces the value, so any will do.
+    const unknown = absent ? undefined : { version: at.revision, type: "json", value: null };
+    const record = Number(known?.record?.version) <= at.revision ? known!.record : unknown;
+    return { committed, base: { at, record } };
+  }
+
+  /** Whether the positions count units of the version that was seen, and not only own ones. */
+  private countsUnits(entry: JsonObject, { at, record }: Shown): boolean {
+    const replaces = ({ op, result }: QueuedWrite) =>
+      (result?.revision ?? Infinity) > at.revision && !/^(insert|erase|append)$/.test(op);
+    return (
+      /^(shared-text|list)$/.test(String(record?.type)) &&
+      !this.outboxes.own.writesOf(entry.key as string).some(replaces)
+    );
+  }
+
+  /** Undefined unless the write changes a part of a document. Only positions need its members. */
+  private documentOf(entry: JsonObject, seen: Shown): Json | undefined {
+    const { op, field, patch } = entry;
+    if (op === "put" && field === undefined) return undefined;
+    const key = entry.key as string;
+    const shownAt = ({ record, at }: Shown) => this.view.of(key, record, at.revision);
+    const view = this.copyOf(key)?.confirmed(key);
+    const newest = view && isBefore(seen.at, view.at) ? view : seen;
+    if (startsSequence(newest.record as Typed | undefined, String(op), entry)) return undefined;
+    const type = shownAt(newest)?.type;
     // An own append can turn an empty array into a list, but only if that append commits.
-    if (shown?.type === "list" && record?.type === "json") shown = record;
-    if (shown?.type !== "json") return base;
-    const document = shown.value!;
-    const members = membersOf(document, membersReplaced(entry));
-    return { ...base, document: cloneJson(members ? Object.fromEntries(members) : document) };
+    if (type !== "json" && !(type === "list" && newest.record?.type === "json")) return undefined;
+    if (!Array.isArray(patch)) return newest.record?.type === "json" ? {} : undefined;
+    // A large document is not kept, and the coordinator then tells from its dates.
+    const shown = !seen.record || "value" in seen.record ? shownAt(seen) : undefined;
+    return shown?.type === "json" ? cloneJson(partNamed(shown.value!, patch)) : undefined;
   }
 }

@@ -2958,7 +2958,7 @@ export type OutboxReply = {
 export type GetReply = {
   /** Key name */
   key?: string;
-  /** Revision of the key's last change */
+  /** Revision of the key's last change; 0 if it is absent */
   version?: number;
   /** Type of the value */
   type?: ValueType;
@@ -5171,7 +5171,7 @@ export type MapField = {
 export type KeyRecord = {
   /** Key name */
   key: string;
-  /** Revision of the key's last change */
+  /** Revision of the key's last change; 0 if it is absent */
   version?: number;
   /** Type of the value */
   type?: ValueType;
@@ -5351,7 +5351,7 @@ export type SkippedKey = {
 export type ExportedRecord = {
   /** Key name */
   key: string;
-  /** Revision of the key's last change */
+  /** Revision of the key's last change; 0 if it is absent */
   version?: number;
   /** Type of the value */
   type?: ValueType;
