@@ -150,8 +150,9 @@ NodeRow ClusterNode::describe() const {
                   {"schemas", to_hex(digests_.schemas)},
                   {"schedules", to_hex(digests_.schedules)},
                   {"access_rules", to_hex(digests_.access_rules)}};
-  if (node_.keys->secret() != nullptr)
-    self.digests["authorized_keys"] = to_hex(node_.keys->admission().key_table()->digest);
+  const bool has_keys = node_.keys->secret() != nullptr;
+  self.digests["authorized_keys"] =
+      to_hex(has_keys ? node_.keys->admission().key_table()->digest : 0);
   return self;
 }
 
@@ -177,7 +178,10 @@ void ClusterNode::watch_outages(const Result<ClusterView>& view) {
 }
 
 Status ClusterNode::record_guards(const NodeRow& self) {
-  const auto lacking = catalog_.record_guards(self.name, guards_in(self.digests), false);
+  const Digests guards = guards_in(self.digests);
+  if (Status recorded = catalog_.record_guards(self.name, guards, false); !recorded)
+    return recorded;
+  const auto lacking = catalog_.lacking_guards(self.name, guards);
   if (!lacking) return to_status(lacking);
   node_.readiness->set_lacking_guards(lacking->empty() ? "" : lacks_guards_text(*lacking));
   return {};

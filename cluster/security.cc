@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/hash.h"
 #include "cluster/postgres/migration.h"
 
 namespace waggle::cluster {
@@ -58,9 +57,7 @@ std::vector<std::string> security_names(std::int64_t security) {
 
 Digests guards_in(const Digests& digests) {
   Digests guards = digests;
-  std::erase_if(guards, [](const auto& one) {
-    return one.first == "schedules" || one.second == to_hex(Hash128{});
-  });
+  guards.erase("schedules");
   return guards;
 }
 
@@ -85,9 +82,12 @@ Result<std::int64_t> admit_node(Connection& database, const NodeRow& node, std::
     if (done) done = migrate_schema(database);
     if (done) done = catalog.require_version(node.version);
     if (!done) return std::unexpected(done.error());
-    const auto lacking = catalog.record_guards(node.name, guards_in(node.digests), lower);
+    const Digests guards = guards_in(node.digests);
+    const auto lacking = catalog.lacking_guards(node.name, guards);
     if (!lacking) return std::unexpected(lacking.error());
-    if (!lacking->empty()) return failed(Code::kDenied, lacks_guards_text(*lacking));
+    if (!lacking->empty() && !lower) return failed(Code::kDenied, lacks_guards_text(*lacking));
+    if (done = catalog.record_guards(node.name, guards, lower); !done)
+      return std::unexpected(done.error());
     const Result<bool> replaced = catalog.replace_security(*required, security);
     if (!replaced) return std::unexpected(replaced.error());
     if (*replaced) return missing;

@@ -4,7 +4,7 @@
 // and refuses a node that lacks one.
 //
 // It also records the digests of its guards: the policies, schemas, access rules and authorized
-// keys that are in force. Only a node that has them can change them. One that lacks them cannot
+// keys that are in force. Only a node that has one can change it. A node that lacks any cannot
 // start or take a shard, so a takeover does not undo a change.
 
 #include <cstdint>
@@ -23,7 +23,6 @@ inline constexpr std::int64_t kSecurityAccessRules = 2;
 // "keys" and "access_rules".
 [[nodiscard]] std::vector<std::string> security_names(std::int64_t security);
 
-// The digests that are guards, and are not those of an empty setting.
 [[nodiscard]] Digests guards_in(const Digests& digests);
 [[nodiscard]] std::string lacks_guards_text(const std::vector<std::string>& settings);
 

@@ -168,21 +168,30 @@ Result<bool> Catalog::replace_security(std::int64_t expected, std::int64_t secur
   return rows->size() > 0;
 }
 
-Result<std::vector<std::string>> Catalog::record_guards(std::string_view node,
-                                                        const Digests& guards, bool replace) {
+// A setting gets its row once it is not empty, so any node can bring the first policy.
+Status Catalog::record_guards(std::string_view node, const Digests& guards, bool replace) {
   constexpr std::string_view kRecord = R"(
-      UPDATE waggle.cluster
-      SET guards = $2::jsonb,
-          guard_holders = CASE guards WHEN $2::jsonb THEN guard_holders ELSE '{}' END || $1::text
-      WHERE CASE WHEN $1 = ANY (guard_holders) THEN guards <> $2::jsonb
-                 ELSE $3 <> 0 OR $2::jsonb @> guards END)";
+      INSERT INTO waggle.guard AS old
+      SELECT own.setting, own.digest, ARRAY[$1::text]
+      FROM jsonb_to_recordset($2::jsonb) AS own (setting text, digest text)
+      LEFT JOIN waggle.guard USING (setting)
+      WHERE CASE WHEN holders IS NULL THEN own.digest !~ '^0*$'
+                 WHEN $1 = ANY (holders) THEN own.digest <> guard.digest
+                 ELSE own.digest = guard.digest OR $3 <> 0 END
+      ON CONFLICT (setting) DO UPDATE
+      SET digest = excluded.digest,
+          holders = CASE old.digest WHEN excluded.digest THEN old.holders END || $1::text
+      WHERE $1 = ANY (old.holders) OR old.digest = excluded.digest OR $3 <> 0)";
+  return database_.execute(kRecord, {node, digest_entries(guards).dump(), std::int64_t{replace}});
+}
+
+Result<std::vector<std::string>> Catalog::lacking_guards(std::string_view node,
+                                                         const Digests& guards) {
   constexpr std::string_view kLacking = R"(
-      SELECT guard ->> 'setting' AS setting FROM waggle.cluster, jsonb_array_elements(guards) guard
-      WHERE NOT $1::jsonb @> jsonb_build_array(guard))";
-  const std::string entries = digest_entries(guards).dump();
-  if (const Status done = database_.execute(kRecord, {node, entries, std::int64_t{replace}}); !done)
-    return std::unexpected(done.error());
-  const Result<SqlRows> rows = database_.query(kLacking, {entries});
+      SELECT setting FROM waggle.guard
+      JOIN jsonb_to_recordset($2::jsonb) AS own (setting text, digest text) USING (setting)
+      WHERE own.digest <> guard.digest AND $1 <> ALL (holders) ORDER BY setting)";
+  const Result<SqlRows> rows = database_.query(kLacking, {node, digest_entries(guards).dump()});
   if (!rows) return std::unexpected(rows.error());
   std::vector<std::string> lacking;
   for (int row = 0; row < rows->size(); ++row) lacking.emplace_back(rows->text(row, "setting"));

@@ -40,11 +40,12 @@ class Catalog {
   // Returns false if the value is no longer `expected`.
   [[nodiscard]] Result<bool> replace_security(std::int64_t expected, std::int64_t security);
 
-  // Makes these digests the settings in force, if they include the present ones, if the node has
-  // had the present ones, or with `replace`. Otherwise returns the names of those that the node
-  // lacks.
-  [[nodiscard]] Result<std::vector<std::string>> record_guards(std::string_view node,
-                                                               const Digests& guards, bool replace);
+  // Puts in force each of these settings whose present digest the node has had, or with `replace`
+  // all of them.
+  [[nodiscard]] Status record_guards(std::string_view node, const Digests& guards, bool replace);
+  // The names of the settings in force that the node neither has nor has had.
+  [[nodiscard]] Result<std::vector<std::string>> lacking_guards(std::string_view node,
+                                                                const Digests& guards);
 
   // How many connections this role may open to this database.
   [[nodiscard]] Result<std::int64_t> read_connection_limit();

@@ -258,14 +258,12 @@ constexpr std::string_view kMigrateToVersion3 = R"sql(
 )sql";
 
 constexpr std::string_view kMigrateToVersion4 = R"sql(
-  -- The settings in force, as entries of a node's report, and the names of the nodes that have had
-  -- them; see Catalog::record_guards().
-  ALTER TABLE waggle.cluster
-    ADD guards jsonb NOT NULL DEFAULT '[]', ADD guard_holders text[] NOT NULL DEFAULT '{}';
+  -- The settings in force, and the names of the nodes that have had each; see cluster/security.h.
+  CREATE TABLE waggle.guard (setting text PRIMARY KEY, digest text NOT NULL, holders text[] NOT NULL);
 
   CREATE FUNCTION waggle.check_guards() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-    IF EXISTS (SELECT FROM waggle.node, waggle.cluster
-               WHERE name = NEW.node AND NOT replicas @> guards) THEN
+    IF EXISTS (SELECT FROM waggle.node, waggle.guard WHERE name = NEW.node AND NOT replicas @>
+               jsonb_build_array(jsonb_build_object('setting', setting, 'digest', digest))) THEN
       RAISE 'this node lacks settings that are in force';
     END IF;
     RETURN NEW;

@@ -60,6 +60,16 @@ class Joining(DatabaseCase):
         self.node("c", "--cluster-lower-security")
         self.put("plan", "north")
 
+    def test_a_stale_node_does_not_bring_back_a_removed_policy(self):
+        vote = '[[policy]]\nprefix = "plan"\nvote = "unanimous"\n'
+        self.node("b", config=vote)
+        self.stop(self.node("a", config=vote))
+        changed = self.node("a")
+        wait_until(lambda: "policies differ" in self.out("cluster", "status", *self.cluster)
+                   or self.shards("owner") == ["a"], "the problem of the stale node")
+        self.stop(changed)
+        self.node("c")
+
     def test_a_rolling_restart_rotates_the_key(self):
         old = self.node("a", "--key", "hive.key")
         self.put("key", "value", "--key", "ada.key", "--coordinator-key", "hive.key.pub")
