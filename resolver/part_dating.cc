@@ -12,8 +12,8 @@
 namespace waggle {
 namespace {
 
-// A document keeps at least this many dates, and one for each so many bytes of its text.
-constexpr std::size_t kPartDatesMin = 256;
+// A document keeps this many dates, and one more for each so many bytes of its text.
+constexpr std::size_t kPartDatesMin = 32;
 constexpr std::size_t kTextBytesPerDate = 8;
 
 using MemberText = std::pair<std::string_view, std::string_view>;  // the quoted name, and the value
@@ -131,17 +131,16 @@ void fold_oldest(PartDates& dates, std::size_t limit) {
 
 // The dates that these changes leave.
 PartDates dates_outside(const Record& record, const std::vector<PartPath>& changed) {
-  PartDates dates =
-      record.part_dates
-          ? *record.part_dates
-          : PartDates{{{}, false, std::make_shared<const PartWrite>(write_of(record))}};
+  PartDates dates = record.part_dates ? *record.part_dates : PartDates();
+  if (!record.part_dates)
+    dates.push_back({{}, false, std::make_shared<const PartWrite>(write_of(record))});
   std::erase_if(dates, [&](const PartDate& date) { return is_within_parts(date.path, changed); });
   return dates;
 }
 
 PartDatesPtr share_dates(PartDates dates, const Register& value) {
   fold_oldest(dates,
-              std::clamp(value.bytes.size() / kTextBytesPerDate, kPartDatesMin, kPartDatesMax));
+              std::min(kPartDatesMin + value.bytes.size() / kTextBytesPerDate, kPartDatesMax));
   const auto unsorted = std::ranges::is_sorted_until(dates);
   std::sort(unsorted, dates.end());
   std::ranges::inplace_merge(dates, unsorted);

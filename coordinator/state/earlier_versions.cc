@@ -14,7 +14,9 @@ constexpr std::size_t kStructureBytes = 2'048;
 constexpr std::size_t kMinCollectionBytes = 256;
 
 std::size_t cost_of(const Record& record) {
-  return type_of(*record.value) == ValueType::kRegister ? size_of(*record.value) : kStructureBytes;
+  if (type_of(*record.value) != ValueType::kRegister) return kStructureBytes;
+  return size_of(*record.value) +
+         (record.part_dates ? record.part_dates->size() * sizeof(PartDate) : 0);
 }
 
 }  // namespace

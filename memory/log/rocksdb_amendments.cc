@@ -1,6 +1,9 @@
 #include "memory/log/rocksdb_amendments.h"
 
+#include <algorithm>
+#include <functional>
 #include <memory>
+#include <ranges>
 #include <utility>
 
 #include "capnp/records.h"
@@ -28,6 +31,21 @@ Status scan_amendments(RocksdbDatabase& database, const rocksdb::Snapshot* at,
       at);
 }
 
+// An amendment changes only the dates of repetitions, but may be the first to date the root.
+PartDatesPtr amendable_dates(const PartDates& dates) {
+  return std::make_shared<const PartDates>(std::from_range,
+                                           dates | std::views::filter([](const PartDate& date) {
+                                             return date.repeats || date.path.empty();
+                                           }));
+}
+
+PartDatesPtr with_repetitions(PartDates logged, const PartDates& amended) {
+  std::erase_if(logged, std::mem_fn(&PartDate::repeats));
+  logged.append_range(amended | std::views::filter(&PartDate::repeats));
+  std::ranges::sort(logged);
+  return std::make_shared<const PartDates>(std::move(logged));
+}
+
 }  // namespace
 
 bool has_same_shares(const Record& a, const Record& b) {
@@ -46,6 +64,7 @@ Status AmendmentWriter::open() {
 void AmendmentWriter::put(const RecordRow& row, rocksdb::WriteBatch& batch) {
   Record amendment = *row.record;
   amendment.value.reset();
+  if (amendment.part_dates) amendment.part_dates = amendable_dates(*amendment.part_dates);
   std::string row_key = store_keys::state(row.swarm, row.key);
   (void)batch.Put(database_.family(kAmendmentFamily), amendment_key(row_key),
                   encode_record(amendment));
@@ -81,6 +100,8 @@ RecordPtr AmendmentReader::apply(std::string_view row_key, const RecordPtr& reco
   auto amended = std::make_shared<Record>(found->second);
   amended->value = record->value;
   amended->content = record->content;
+  if (record->part_dates && amended->part_dates)
+    amended->part_dates = with_repetitions(*record->part_dates, *amended->part_dates);
   return amended;
 }
 

@@ -87,7 +87,7 @@ BOOST_FIXTURE_TEST_CASE(folded_dates_still_beat_older_writes_but_not_their_write
   BOOST_TEST(record.part_dates->size() < 1'200U);
   for (std::uint64_t i = 0; i < 1'000; ++i)
     BOOST_REQUIRE(patch("bob", 2'000 + i, 1, fmt::format(R"({{"m{}":null}})", i)).rule.empty());
-  BOOST_TEST(record.part_dates->size() <= 256U);
+  BOOST_TEST(record.part_dates->size() <= 40U);
   BOOST_TEST((patch("ada", 1'500, 1, R"({"m0":2})").kind == Verdict::Kind::kConflict));
 }
 
