@@ -255,7 +255,8 @@ void ReceivedVersions::take_back(const UnreceivedListing& note) {
 }
 
 void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& done) {
-  for (const Change& change : done.changes) callers_.note_read(command.caller, change.key);
+  for (const Change& change : done.changes)
+    callers_.note_read(command.caller, change.key, command.field);
   if (command.keys.empty() && done.at.epoch)
     note_listing({command.scan(), done.more ? std::optional(done.changes.back().key) : std::nullopt,
                   done.at},
@@ -325,7 +326,7 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   if (is_own_write)
     callers_.note_write(item.caller, {key, {}, item.absent ? Op(DeleteOp{}) : Op(PutOp{}), {}});
   else
-    callers_.note_read(item.caller, key, item.absent ? Revision() : item.at.revision);
+    callers_.note_read(item.caller, key, item.field, item.absent ? Revision() : item.at.revision);
   if (item.if_newer && !is_new) return;
   // A direct read follows the outcomes of the writes before it, even if those made no revision.
   listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision,

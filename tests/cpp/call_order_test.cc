@@ -68,7 +68,7 @@ BOOST_FIXTURE_TEST_CASE(a_condition_protects_the_read_of_its_own_thread, TwoAgen
                   }).get());
   const Expected<WriteResult> late = put("south");
   BOOST_TEST((!late && late.error().code == StatusCode::kConflict));
-  BOOST_TEST(test::take(ada->get("plan")).value == "north");
+  BOOST_TEST(test::take(ada->get("plan")).bytes == "north");
   test::committed(put("north, then east"));
 }
 

@@ -16,7 +16,7 @@ from typing import Any, Self, TypeAlias, TypeVar
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
-from ._callers import current_caller
+from ._callers import CLAIM_REQUESTS, current_caller, for_caller
 from ._cancellation import cancelled_on_stop
 from ._ending import Ending
 from ._feeds import Ballots, EventFeed
@@ -124,6 +124,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         """
         self._check_stored(await self._run(self._storage_barrier()))
 
+    @for_caller
     async def get(self, key: str, default: Any = None) -> Any:
         """Reads a value from the replica, including this agent's own writes."""
         self._reads += 1
@@ -149,6 +150,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                     return await asyncio.wrap_future(result)
             await self.delta()
 
+    @for_caller
     async def get_all(self, pattern: str | None = None) -> dict[str, Any]:
         """Reads the values of all matching keys. One of more than 1 MiB is a Detached."""
         return values_by_key(await self.list_records(pattern), pattern)
@@ -429,9 +431,17 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         with contextlib.closing(tasks), contextlib.suppress(WaggleError):  # the agent has stopped
             yield tasks
 
-    async def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Async[Reply]:
+        # Claims that are requested together exclude each other.
+        run = self._run_call if op in CLAIM_REQUESTS else self._run_for_caller
+        return run(op, arguments, durations)
+
+    async def _run_call(self, op: str, arguments: dict[str, Any], durations: tuple[str, ...]
+                        ) -> Reply:
         results = await self._run([make_call(op, arguments, durations)])
         return self._handed_over(op, arguments, checked(results[0]))
+
+    _run_for_caller = for_caller(_run_call)
 
     async def _run(self, calls: list[Call], submit: Submit | None = None) -> Results:
         loop = self._attach()

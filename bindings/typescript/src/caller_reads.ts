@@ -7,13 +7,14 @@
 
 import { pause } from "./cancellation.js";
 import { parseCursor, type Position } from "./cursors.js";
-import { Conflict, WaggleError } from "./errors.js";
+import { Conflict, Rejected, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
-import type { JsonObject } from "./json.js";
+import { type Json, type JsonObject, sameJson } from "./json.js";
 import { writesOf } from "./received_versions.js";
 import { RecentMap } from "./recent_map.js";
+import { fieldOf } from "./replay.js";
 
 const KEYS_MAX = 100_000;
 const READS_OF_CALLER = 1_024;
@@ -24,13 +25,18 @@ interface Read {
   readonly of: CallerReads;
   readonly name: string;
   readonly isPattern: boolean;
+  /** Of a pattern that was not read completely: the keys that it has delivered. */
+  keys?: ReadonlySet<string>;
+  /** If only this field was read. */
+  field?: string[];
   /** It includes the agent's writes up to this one. */
   turn: number;
   /** Infinity until it has its reply. */
   revision: number;
   absent?: boolean;
   madeAt?: number;
-  wasRefused?: boolean;
+  /** The number of reads that had begun when a write based on it was refused. */
+  refusedAfter?: number;
 }
 
 /** A caller's reads, the latest first. */
@@ -45,6 +51,11 @@ interface Unused {
   readonly reads: Set<Read>;
   loading: number;
   overlap: boolean;
+  refusedAt?: number;
+  /** The reads since the last write, including those that a later one has replaced. */
+  count: number;
+  /** How many reads of any key had begun when a write may have meant any of several. */
+  ambiguousAfter?: number;
 }
 
 /** The newest version that the agent has received of a key, unless that is its own write. */
@@ -66,9 +77,18 @@ function withRead(earlier: Reads | undefined, read: Read): Reads {
   return { read, earlier, count: (earlier?.count ?? 0) + 1 };
 }
 
+function isRecent(time = -Infinity): boolean {
+  return performance.now() - time < UNUSED_READ_TIME;
+}
+
+function keysOf(records: Json | undefined): Set<string> {
+  return new Set(((records ?? []) as JsonObject[]).map(({ key }) => String(key)));
+}
+
 function enter(read: Read): Read {
   let reads = context?.getStore();
-  if (reads?.read.of === read.of && reads.read.name === read.name) reads = reads.earlier;
+  const isRepeated = reads?.read.of === read.of && reads.read.name === read.name;
+  if (isRepeated && !read.keys && !read.field) reads = reads!.earlier;
   if (reads && reads.count >= 2 * READS_OF_CALLER)
     reads = [...latestFirst(reads)].slice(0, READS_OF_CALLER).reduceRight(withRead, undefined);
   context?.enterWith(withRead(reads, read));
@@ -77,6 +97,7 @@ function enter(read: Read): Read {
 
 export class CallerReads {
   private turn = 0;
+  private reads = 0;
   private readonly writtenAt = new RecentMap<number>(KEYS_MAX);
   private readonly unused = new RecentMap<Unused>(KEYS_MAX);
 
@@ -89,27 +110,26 @@ export class CallerReads {
     if (/^(tree|node)_/.test(op)) return call();
     if (OPERATIONS[op].reads) return this.read(args, call);
     const writes = writesOf(op, args).filter(({ key }) => typeof key === "string");
-    for (const { key, if_unchanged, base } of writes) {
-      const refusal = if_unchanged && base === undefined && this.refusalOf(key as string);
+    for (const write of writes) {
+      const isChecked = write.if_unchanged && write.base === undefined;
+      const refusal = isChecked && this.refusalOf(write);
       if (refusal) return refusal;
     }
     for (const write of writes) this.noteWrite(write);
-    // It may receive any key.
-    if (writes.length === 0 && op !== "task_done") this.begin("*", true);
     return call();
   }
 
-  /** The caller takes a change, which may be of any key. Call the result when it has it. */
-  follow(): () => void {
-    const read = this.begin("*", true);
-    return () => (read.turn = this.turn);
+  /** The caller takes an event. Call the result with it. */
+  follow(): (event: unknown) => void {
+    const read = this.begin("*", true, { keys: new Set() });
+    return (event) => Object.assign(read, { turn: this.turn, keys: keysOf(Object(event).changes) });
   }
 
   /** The caller has read this key from a local copy. */
   add(key: string, record: JsonObject | undefined, at: Position): void {
     const latest = context?.getStore()?.read;
-    if (latest?.revision === at.revision && latest.turn === this.turn && this.covers(latest, key))
-      return;
+    const isListed = latest?.isPattern && latest.revision === at.revision;
+    if (isListed && latest.turn === this.turn && this.covers(latest, key)) return;
     Object.assign(this.begin(key, false), { revision: at.revision, absent: !record });
   }
 
@@ -118,23 +138,36 @@ export class CallerReads {
     this.begin(pattern, true).revision = at.revision;
   }
 
-  private begin(name: string, isPattern: boolean): Read {
-    return enter({ of: this, name, isPattern, turn: this.turn, revision: Infinity });
+  private begin(name: string, isPattern: boolean, extent?: Pick<Read, "keys" | "field">): Read {
+    this.reads++;
+    return enter({ of: this, name, isPattern, turn: this.turn, revision: Infinity, ...extent });
   }
 
-  private covers({ of, name, isPattern }: Read, key: string): boolean {
-    return of === this && (isPattern ? matchesKey(name, key) : name === key);
+  private covers({ of, name, isPattern, keys }: Read, key: string): boolean {
+    return of === this && (keys?.has(key) ?? (isPattern ? matchesKey(name, key) : name === key));
   }
 
-  private ownRead(key: string): Read | undefined {
-    return latestFirst(context?.getStore()).find((read) => this.covers(read, key));
+  /** The read of another field counts only if there is no better one. */
+  private ownRead(write: JsonObject): Read | undefined {
+    let other: Read | undefined;
+    for (const read of latestFirst(context?.getStore())) {
+      if (!this.covers(read, write.key as string)) continue;
+      if (!read.field || sameJson(read.field, fieldOf(write))) return read;
+      other = read;
+    }
+    return other;
   }
 
-  private async read<T>({ key, keys, glob }: JsonObject, call: () => Promise<T>): Promise<T> {
+  private async read<T>(args: JsonObject, call: () => Promise<T>): Promise<T> {
+    const { key, keys, glob, field, after, limit } = args;
     const names = [key ?? keys ?? []].flat().map(String);
-    const reads = names.map((name) => this.begin(name, false));
+    const reads = names.map((name) =>
+      this.begin(name, false, field === undefined ? {} : { field: fieldOf(args) }),
+    );
     const unused = reads.map((read) => this.addUnused(read));
-    if (names.length === 0) reads.push(this.begin(String(glob || "*"), true));
+    const isPage = after !== undefined || limit !== undefined;
+    if (names.length === 0)
+      reads.push(this.begin(String(glob || "*"), true, isPage ? { keys: new Set() } : {}));
     let reply: JsonObject | undefined;
     try {
       return (reply = Object(await call()));
@@ -147,6 +180,8 @@ export class CallerReads {
         else unused[index]?.reads.delete(read);
         read.absent = (Object(reply?.records)[index] ?? reply)?.exists === false;
         if (unused[index]) unused[index].loading--;
+        else if (reply?.more || after !== undefined) read.keys = keysOf(reply?.records);
+        else if (reply?.records) delete read.keys;
       }
     }
   }
@@ -154,16 +189,24 @@ export class CallerReads {
   private unusedOf(key: string): Unused | undefined {
     const unused = this.unused.get(key);
     for (const read of unused?.reads ?? []) {
-      if (performance.now() - read.madeAt! < UNUSED_READ_TIME) break;
+      if (isRecent(read.madeAt)) break;
       unused!.reads.delete(read);
     }
-    if (unused?.reads.size === 0) unused.overlap = false;
+    // The refused callers are about to read again, perhaps one after the other.
+    if (unused?.reads.size === 0 && !isRecent(unused.refusedAt)) unused.overlap = false;
     return unused;
   }
 
   private addUnused(read: Read): Unused {
-    const unused = this.unusedOf(read.name) ?? { reads: new Set(), loading: 0, overlap: false };
+    const unused = this.unusedOf(read.name) ?? {
+      reads: new Set(),
+      loading: 0,
+      overlap: false,
+
+      count: 0,
+    };
     unused.overlap ||= unused.loading++ > 0;
+    unused.count = unused.reads.size > 0 ? unused.count + 1 : 1;
     if (!unused.overlap) unused.reads.clear();
     unused.reads.add(Object.assign(read, { madeAt: performance.now() }));
     this.unused.set(read.name, unused);
@@ -179,23 +222,22 @@ export class CallerReads {
     );
   }
 
-  private refusalOf(key: string): Promise<never> | undefined {
+  private refusalOf(write: JsonObject): Promise<never> | undefined {
+    const key = write.key as string;
     const error = () =>
       new Conflict(
         `another async function of this agent has written '${key}', or read a newer version, ` +
           "since this one read it; read it and write again",
       );
-    const [own, unused] = [this.ownRead(key), this.unusedOf(key)];
+    const [own, unused] = [this.ownRead(write), this.unusedOf(key)];
     // The caller may have read the key again in a function whose context does not return to it.
-    const wasRepeated =
-      own?.wasRefused && unused?.reads.values().some(({ madeAt }) => madeAt! > own.madeAt!);
-    if (own && !wasRepeated) {
+    if (own && this.reads <= (own.refusedAfter ?? Infinity)) {
       unused?.reads.delete(own);
       if (!this.isOutdated(own, key)) return undefined;
-      Object.assign(own, { wasRefused: true, madeAt: performance.now() });
+      own.refusedAfter = this.reads;
       return Promise.reject(error());
     }
-    if (!unused?.overlap) return undefined;
+    if (!unused?.overlap) return context && unused && this.refusalOfBorrowed(key, unused);
     const finished = () =>
       [...(this.unusedOf(key)?.reads ?? [])].filter(({ revision }) => revision < Infinity);
     const anyOutdated = () => finished().some((read) => this.isOutdated(read, key));
@@ -205,21 +247,38 @@ export class CallerReads {
     if (!isRefused) return undefined;
     // If it read again before the others have written, it would be refused again.
     return (async () => {
+      unused.refusedAt = performance.now();
       while (anyOutdated()) await pause(OUTDATED_POLL);
       throw error();
     })();
   }
 
-  private noteWrite({ op, key: name, field }: JsonObject): void {
-    const key = name as string;
-    const own = this.ownRead(key);
-    const overwrites = (op === "put" || op === "delete") && field === undefined;
+  /** Several reads and then several writes, each in another context, may be of several callers. */
+  private refusalOfBorrowed(key: string, unused: Unused): Promise<never> | undefined {
+    if (unused.ambiguousAfter === this.reads)
+      return Promise.reject(
+        new Rejected(
+          `several async functions have read '${key}', and others write it, so if_unchanged ` +
+            "cannot tell which read is meant; read and write in the same one, or use if_version",
+        ),
+      );
+    unused.ambiguousAfter = unused.reads.size > 0 && unused.count > 1 ? this.reads : undefined;
+    return undefined;
+  }
+
+  private noteWrite(write: JsonObject): void {
+    const [key, own] = [write.key as string, this.ownRead(write)];
+    const overwrites = (write.op === "put" || write.op === "delete") && write.field === undefined;
     const isCurrent = own && (overwrites || !this.isOutdated(own, key));
     this.writtenAt.set(key, ++this.turn);
+    const unused = this.unused.get(key);
+    if (unused) unused.count = 0;
     if (!isCurrent) return;
-    this.unused.get(key)?.reads.delete(own);
-    const read = own.isPattern ? enter({ ...own, name: key, isPattern: false }) : own;
-    Object.assign(read, { turn: this.turn, wasRefused: false });
+    unused?.reads.delete(own);
+    const read = own.isPattern
+      ? enter({ ...own, name: key, isPattern: false, keys: undefined })
+      : own;
+    Object.assign(read, { turn: this.turn, refusedAfter: undefined });
     if (overwrites) read.revision = Math.max(read.revision, this.newestOf(key)?.version ?? 0);
   }
 }

@@ -11,7 +11,7 @@ export class Feed<T> implements AsyncIterableIterator<T> {
     closed: AbortSignal,
     signal?: AbortSignal,
     /** Is called by next() at once. Its result is called when the item has come. */
-    private readonly onNext?: () => () => void,
+    private readonly onNext?: () => (item: unknown) => void,
   ) {
     this.scope = new Scope(closed, signal);
     this.items = produce(this.scope.signal)[Symbol.asyncIterator]();
@@ -22,7 +22,7 @@ export class Feed<T> implements AsyncIterableIterator<T> {
       this.scope.signal.throwIfAborted();
       const onItem = this.onNext?.();
       const item = await this.items.next();
-      onItem?.();
+      if (!item.done) onItem?.(item.value);
       if (!item.done) return item;
     } catch (error) {
       this.close();
