@@ -474,10 +474,10 @@ RequestId World::command(std::size_t n, Command command) {
     truth_.ledger.write(node.id, node.machine->life(), request, write->entries);
   auto* const update = get_if<UpdateCommand>(&command);
   // The agent sends the patch itself, or a put that it may make again.
-  if (update != nullptr && !update->patch.empty())
-    truth_.ledger.write(node.id, node.machine->life(), request,
-                        {{update->key, {}, PatchOp{update->patch}, {}}});
-  else if (update != nullptr)
+  if (update != nullptr && !update->patch.empty()) {
+    std::vector<Entry> patch{{update->key, {}, PatchOp{update->patch}, {}}};
+    truth_.ledger.write(node.id, node.machine->life(), request, patch);
+  } else if (update != nullptr) {
     update->make = [this, &node, request, life = node.machine->life(),
                     make = std::move(update->make),
                     is_first = std::make_shared<bool>(true)](const Record* standing) {
@@ -486,6 +486,7 @@ RequestId World::command(std::size_t n, Command command) {
         truth_.ledger.write(node.id, life, request, *entries);
       return entries;
     };
+  }
   node.stirred = true;
   const AgentSeen asked = seen(n);
   for (const auto& checker : checkers_) checker->on_command(asked, command);

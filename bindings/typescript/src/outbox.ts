@@ -378,7 +378,7 @@ export class Outbox implements Part {
     const sharesFate = (one: QueuedWrite) => !isKnown || (isGone && !!one.bases[0]?.counted);
     const lost = new Set([write, ...dependents.values().filter(sharesFate)]);
     const edits = keys.size === 1 ? dependents.difference(lost) : new Set<QueuedWrite>();
-    const rebuilt = this.rebuild(write, outcome, lost, edits);
+    const rebuilt = this.rebuild(write.keys[0]!, lost, edits);
     const text = `an earlier write that this edit builds on has failed: ${outcome.message}`;
     const consequence = new Rejected(text, { reason: "base_lost" });
     const refused = [write, ...dependents].filter((one) => !rebuilt.has(one));
@@ -394,17 +394,13 @@ export class Outbox implements Part {
 
   /** The changes of the edits, and none for the writes that have waited for them. */
   private rebuild(
-    refused: QueuedWrite,
-    { reply }: WaggleError,
+    key: string,
     lost: Set<QueuedWrite>,
     edits: Set<QueuedWrite>,
   ): Map<QueuedWrite, Partial<Rebuilt>> {
     if (edits.size === 0) return new Map();
-    const key = refused.keys[0]!;
     const writes = this.writesOf(key);
-    const record = refused.overwrites(key) && (reply.committed as JsonObject | undefined);
-    const stayed = record ? { record, epoch: this.owner.membership.writes.epoch! } : undefined;
-    const rebuilt = rebuildEdits(key, writes, lost, edits, stayed);
+    const rebuilt = rebuildEdits(key, writes, lost, edits);
     const [first] = rebuilt.keys();
     const again = writes
       .slice(first ? writes.indexOf(first) : writes.length)

@@ -1,17 +1,11 @@
 // Gives queued edits the positions that their characters or elements have without a refused write.
 
-import type { JsonObject } from "./json.js";
+import { type JsonObject, sameJson } from "./json.js";
 import type { QueuedWrite, StoredWrite } from "./queued_write.js";
 import { fieldOf } from "./replay.js";
-import { valueOf } from "./values.js";
 
-export type Rebuilt = Pick<StoredWrite, "args" | "bases" | "counted">;
-
-/** The record that a refused deletion has left as it is. */
-export interface Stayed {
-  readonly epoch: string;
-  readonly record: JsonObject;
-}
+type Base = Pick<StoredWrite, "bases" | "counted">;
+export type Rebuilt = Base & Pick<StoredWrite, "args">;
 
 /** Whether a unit exists as its writer believed, really, or both. */
 type Side = "believed" | "actual" | "both";
@@ -86,23 +80,17 @@ class EditedSequence {
   }
 }
 
-/** Undefined if the record does not tell the length of the edit's text or list. */
-export function countedIn(record: JsonObject, edit: JsonObject): StoredWrite["counted"] {
-  const { version, length } = record;
-  const value = fieldOf(edit).reduce(
-    (outer, name) => Object(outer)[name],
-    length === undefined ? valueOf(record) : undefined,
-  );
-  const units = typeof value === "string" || Array.isArray(value) ? [...value].length : length;
-  return units === undefined ? undefined : { version: Number(version), length: Number(units) };
-}
-
-/** After a refused deletion, an edit counts in the record that has stayed. */
-function baseOf(edit: QueuedWrite, stayed: Stayed | undefined): Omit<Rebuilt, "args"> {
-  const counted = stayed && countedIn(stayed.record, edit.args);
-  return counted
-    ? { counted, bases: [{ cursor: `${stayed.epoch}@${counted.version}` }] }
-    : { counted: edit.counted, bases: edit.bases };
+/**
+ * The edits behind a deletion count only their writer's own units. If it is refused, those lie at
+ * the start of any version, or at the end of the one that was appended to.
+ */
+function baseAfterDeletion(later: readonly QueuedWrite[]): (edit: QueuedWrite) => Base {
+  const appends = later.filter(({ op, result }) => op === "append" && result?.revision !== 0);
+  return (edit) =>
+    appends.find(({ args }) => sameJson(fieldOf(args), fieldOf(edit.args))) ?? {
+      bases: edit.bases,
+      counted: { version: 0, length: 0 },
+    };
 }
 
 /**
@@ -114,12 +102,15 @@ export function rebuildEdits(
   writes: readonly QueuedWrite[],
   refused: ReadonlySet<QueuedWrite>,
   edits: ReadonlySet<QueuedWrite>,
-  stayed: Stayed | undefined,
 ): Map<QueuedWrite, Rebuilt> {
+  const [first] = refused;
+  const baseOf = first!.overwrites(key)
+    ? baseAfterDeletion(writes.slice(writes.indexOf(first!)))
+    : (edit: Base) => edit;
   const sequences = new Map<string, EditedSequence>();
   const sequenceOf = new Map<QueuedWrite, EditedSequence>();
   for (const edit of edits) {
-    const [{ counted }, field] = [baseOf(edit, stayed), fieldOf(edit.args)];
+    const [{ counted }, field] = [baseOf(edit), fieldOf(edit.args)];
     if (!counted) continue;
     const name = JSON.stringify([counted.version, field]);
     if (!sequences.has(name)) sequences.set(name, new EditedSequence(counted, field));
@@ -135,7 +126,7 @@ export function rebuildEdits(
         other.apply(entry, isRefused);
     if (!moved) continue;
     const { op: _, ...args } = moved;
-    const { counted, bases } = baseOf(write, stayed);
+    const { counted, bases } = baseOf(write);
     const countsUnits: JsonObject = Number(args.at) > Number(entry.at) ? { counted: true } : {};
     rebuilt.set(write, { args, counted, bases: [{ ...bases[0], ...countsUnits }] });
   }

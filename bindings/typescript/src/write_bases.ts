@@ -12,7 +12,6 @@ import type { OfflineOwner } from "./offline.js";
 import type { Outboxes } from "./outboxes.js";
 import type { PendingView } from "./pending_view.js";
 import { hasPosition, type QueuedWrite, type StoredWrite } from "./queued_write.js";
-import { countedIn } from "./rebuilt_edits.js";
 import { fieldOf, membersNamed, replay, startsSequence, type Typed } from "./replay.js";
 import { type Shown, ShownVersions } from "./shown_versions.js";
 import { valueOf } from "./values.js";
@@ -135,12 +134,20 @@ export class WriteBases {
     return document === undefined ? base : { ...base, document };
   }
 
-  /** Undefined unless the write is an edit of a version whose length is known. */
+  /** The version whose length rebuilt_edits.ts may need for this write, if that is known. */
   countedIn(entry: JsonObject): StoredWrite["counted"] {
-    if (!hasPosition(entry) || (entry.base ?? entry.as_of) !== undefined) return undefined;
+    const overwrite = this.outboxes.own.lastOverwriteOf(entry.key as string);
+    const counts = hasPosition(entry) || (entry.op === "append" && overwrite && !overwrite.result);
+    if (!counts || (entry.base ?? entry.as_of) !== undefined) return undefined;
     const seen = this.lastSeen(entry);
     if (!seen?.record) return seen && { version: seen.at.revision, length: 0 };
-    return countedIn(seen.record, entry);
+    const { version, length } = seen.record;
+    const value = fieldOf(entry).reduce(
+      (outer, name) => Object(outer)[name],
+      length === undefined ? valueOf(seen.record) : undefined,
+    );
+    const units = typeof value === "string" || Array.isArray(value) ? [...value].length : length;
+    return units === undefined ? undefined : { version: Number(version), length: Number(units) };
   }
 
   private lastSeen(entry: JsonObject): Shown | undefined {
@@ -165,8 +172,11 @@ export class WriteBases {
     const committed = write?.result?.revision;
     if (!write || (committed && !(write.isSettledHere && committed > (read?.at.revision ?? 0))))
       return undefined;
-    const { cursor = "", absent } = write.bases[write.keys.indexOf(key)]!;
-    const at = parseCursor(String(cursor));
+    const index = write.keys.indexOf(key);
+    const { cursor = "", absent: sawAbsent } = write.bases[index]!;
+    const named = read ? undefined : (write.entries[index]!.base as number | undefined);
+    const absent = named === undefined ? sawAbsent : named === 0;
+    const at = { ...parseCursor(String(cursor)), ...(named ? { revision: named } : {}) };
     // The write replaces the value, so any will do.
     const unknown = absent ? undefined : { version: at.revision, type: "json", value: null };
     const record = Number(known?.record?.version) <= at.revision ? known!.record : unknown;

@@ -165,7 +165,7 @@ def coordination():
         return call("task_add", title=name, task_id=name, group="mail", retries=0, budget=1)
 
     def proposal(name):
-        return call("propose", title=name, proposal_id=name, electorate=["ada"])
+        return call("propose", title=name, proposal_id=name, electorate=["ada"], open_for="1h")
 
     yield Case([on("handover", amount=1, to="bob"), on("reclaim", amount=1, **{"from": "bob"})],
                [on("incr", amount=9, **STOCK), on("reserve", amount=2)], [on("reserve", amount=3)])

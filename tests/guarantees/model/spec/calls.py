@@ -69,6 +69,7 @@ def start_call(swarm, member, call, later=()):
 
 def read(swarm, member, key):
     (member.reading.add if member.confirms_reads else member.unread.discard)(key)
+    member.after_offer.discard(key)
     return swarm.read(member, key)
 
 
@@ -164,6 +165,7 @@ def do_restart(swarm, member, call):
     overwrites = [entry for write in member.outbox for entry in write.entries
                   if entry.call["op"] in OVERWRITES
                   and (member.has_copy or member.holds(entry.call["key"]))]
+    queued = {entry.call["key"]: member.queued(entry.call["key"]) for entry in overwrites}
     bases = [entry.seen for entry in overwrites]
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
@@ -177,7 +179,9 @@ def do_restart(swarm, member, call):
     # A put or delete that it finds in the outbox counts as received once it takes effect.
     for entry, seen in zip(overwrites, bases, strict=True):
         if entry.state != "refused":
-            successor.received[entry.call["key"]] = seen.then(entry).simplified()
+            own = queued[entry.call["key"]]
+            later = own[[id(one) for one in own].index(id(entry)):]
+            successor.received[entry.call["key"]] = seen.then(*later).simplified()
             successor.wrote_last.add(entry.call["key"])
 
 

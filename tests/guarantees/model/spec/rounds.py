@@ -77,7 +77,7 @@ def do_offer(swarm, member, call):
                                is_unread="base" not in call and key not in member.received)
     member.unread.add(key)
     member.edited.discard(key)
-    member.overwritten.discard(key)
+    member.after_offer.add(key)
     return DONE
 
 
@@ -145,7 +145,7 @@ def answer_of(swarm, member, call, key, started):
         if kind_of(key).type == "register" and not call.get("dry_run"):
             member.unread.add(key)
             member.edited.discard(key)
-            member.overwritten.discard(key)
+            member.after_offer.add(key)
     stamp = report.since if compares_bases(key) else (*started, *swarm.now, *report.since)
     report = replace(report, stamp=stamp, run=member.run,
                      after_own_write=member.knows_own_write(key, report.base))
@@ -272,6 +272,8 @@ def decide(swarm, call, key, offers):
         member.offers.pop(key, None)
         if offer.is_unread and offer not in decision.parked:
             swarm.last_offered[offer.member, key] = swarm.current(key).version
+        if offer in decision.merged or offer.value == swarm.current(key).value:
+            member.after_offer.add(key)
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
         if offer in usable and key in member.unread and offer not in decision.parked:
             note_taken(swarm, member, key, offer, is_sole_winner=changed and sum(

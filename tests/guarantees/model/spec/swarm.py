@@ -39,7 +39,7 @@ class Member:
     taken: dict = field(default_factory=dict)  # the version that such an offer has become
     won: dict = field(default_factory=dict)  # the version that an offer won after a later read
     edited: set = field(default_factory=set)  # keys that it has patched since offering them
-    overwritten: set = field(default_factory=set)  # and those that it has put or deleted since
+    after_offer: set = field(default_factory=set)  # keys whose patches act on the view
     reading: set = field(default_factory=set)  # keys that leave `unread` once a read is confirmed
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
     patched: dict = field(default_factory=dict)  # the version that its last patch made

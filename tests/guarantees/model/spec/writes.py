@@ -52,6 +52,9 @@ def make_entry(swarm, member, call):
             one.call["op"] in OVERWRITES for one in member.queued(key)):
         raise Refused({"rejected", "denied"} if op == "patch" else "rejected")
     view = swarm.view(member, key)
+    if view.own and (first := view.own[0]).call["op"] in OVERWRITES and (
+            "base" in first.call or (op == "patch" and not first.hidden)):
+        view = Seen(first.seen.record, view.own)  # that write hides the later versions
     on_view = op in ("append", "patch") and "if_unchanged" not in call
     seen = view if on_view else member.received.get(key, view)
     if op in EDITS and "if_unchanged" in call and key in member.recalled and (
@@ -62,7 +65,7 @@ def make_entry(swarm, member, call):
         named = swarm.at(key, call["base"].step)
         seen = Seen(named if named.live_version else Record())
     elif is_plain_patch(call) and key in member.received:
-        offered = key in member.unread - member.overwritten and not member.has_copy
+        offered = key in member.after_offer and not member.has_copy
         seen = view if offered or view.record.value is None else member.received[key]
     entry = Entry(call, swarm.now, seen)
     entry.taken = member.taken.get(key, 0) if key in member.unread and "base" not in call else 0
@@ -159,7 +162,8 @@ def note_outcome(member, entry):
         member.unconfirmed.pop(key, None)
         member.doubts.pop(key, None)
         member.wrote_last.add(key)
-        member.overwritten.add(key)
+        if entry.state != "merged":
+            member.after_offer.discard(key)
         if not member.can_read(key):
             member.bases[key] = member.unheld[key] = entry.seen.then(entry).simplified()
         elif member.remembers:
