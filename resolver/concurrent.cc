@@ -264,6 +264,12 @@ class Chain {
   std::string why_;
 };
 
+// The author has made the record, also if that merged a change which it had not seen.
+bool is_authors(const Record& record, const Author& author) {
+  return author.wrote(record.writer) ||
+         (record.writer.agent != author.agent && shown_writer(record) == author.agent);
+}
+
 }  // namespace
 
 std::string first_of(const std::vector<std::string>& fields) {
@@ -278,12 +284,12 @@ std::string first_of(const std::vector<std::string>& fields) {
 }
 
 std::string concurrent_writer(const Record& record, const Author& author) {
-  return author.wrote(record.writer) ? "another writer" : actor_name(record.writer.agent).value();
+  return is_authors(record, author) ? "another writer" : actor_name(shown_writer(record)).value();
 }
 
 std::string concurrent_change(const Record& record, const Author& author) {
   return fmt::format("{} {} revision {}", concurrent_writer(record, author),
-                     author.wrote(record.writer) ? "before" : "at", record.version.value());
+                     is_authors(record, author) ? "before" : "at", record.version.value());
 }
 
 bool too_close(const Stamp& a, const Stamp& b, std::int64_t window_millis) {
