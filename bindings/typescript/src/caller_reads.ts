@@ -226,8 +226,9 @@ export class CallerReads {
     const key = write.key as string;
     const error = () =>
       new Conflict(
-        `another async function of this agent has written '${key}', or read a newer version, ` +
-          "since this one read it; read it and write again",
+        `this agent has written '${key}', or received a newer version, since this async function ` +
+          "read it; read it and write again",
+        { key, conflict: "version_mismatch" },
       );
     const [own, unused] = [this.ownRead(write), this.unusedOf(key)];
     // The caller may have read the key again in a function whose context does not return to it.
