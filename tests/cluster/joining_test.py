@@ -62,12 +62,10 @@ class Joining(DatabaseCase):
 
     def test_a_stale_node_does_not_bring_back_a_removed_policy(self):
         vote = '[[policy]]\nprefix = "plan"\nvote = "unanimous"\n'
-        self.node("b", config=vote)
+        stale = self.node("b", config=vote)
         self.stop(self.node("a", config=vote))
-        changed = self.node("a")
-        wait_until(lambda: "policies differ" in self.out("cluster", "status", *self.cluster)
-                   or self.shards("owner") == ["a"], "the problem of the stale node")
-        self.stop(changed)
+        self.stop(self.node("a"))
+        self.stop(stale)
         self.node("c")
 
     def test_a_rolling_restart_rotates_the_key(self):

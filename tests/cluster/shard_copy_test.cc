@@ -157,8 +157,8 @@ BOOST_AUTO_TEST_CASE(a_shard_keeps_its_format_until_an_owner_migrates_it_through
   Bodies log;
   for (int takeover = 0; takeover < 2; ++takeover)
     BOOST_REQUIRE(owner->migrate(1, collect_into(log)));
-  BOOST_REQUIRE_EQUAL(log.size(), 1U);
-  BOOST_REQUIRE(standby->apply(1, log[0]));
+  BOOST_REQUIRE_EQUAL(log.size(), 2U);  // to format 8, which changes rows, and to the newest
+  for (const std::string& body : log) BOOST_REQUIRE(standby->apply(1, body));
   BOOST_TEST(standby->position().format == kStoreFormat);
   BOOST_TEST(saved_format(*standby) == kStoreFormat);
   BOOST_TEST(standby->read_rows("meta", {mark, mark + '\0'}).value().rows.empty());

@@ -87,10 +87,10 @@ class Storage(DatabaseCase):
 
     def test_a_deleted_swarms_values_leave_the_database_and_every_node(self):
         secret = "Zq8xKw3vJp7mYt5r"
-        owner = self.node("a", "--http", "127.0.0.1:0",
-                          config='[[policy]]\nprefix = "n"\nschema = \'{"type":"number"}\'\n')
+        config = '[[policy]]\nprefix = "n"\nschema = \'{"type":"number"}\'\n'
+        owner = self.node("a", "--http", "127.0.0.1:0", config=config)
         self.put("key", "kept", "--swarm", "other")
-        self.node("b")
+        self.node("b", config=config)
         self.put("key", secret)
         self.out("task", "add", secret)
         ada = self.attached_agent("ada")

@@ -34,7 +34,7 @@ class Upgrade(DatabaseCase):
         self.assertIn("No shard was added", self.refusal(*join, "--cluster-shards", 40))
         self.assertEqual(self.version(), 1)
         self.node("a", "--cluster-lower-security")
-        self.assertEqual(self.version(), 3)
+        self.assertEqual(self.version(), 4)
 
     def make_credentials(self):
         self.issue_keys("ada")

@@ -1,6 +1,7 @@
 // Watches and claims that end with their scope.
 
 #include <atomic>
+#include <future>
 
 #include "tests/cpp/warning_log.h"
 
@@ -58,7 +59,8 @@ BOOST_FIXTURE_TEST_CASE(only_watched_changes_count_as_received, Swarm) {
   const ScopedWatch watch = record("a/*");
   for (const std::string key : {"a/1", "b/1"}) {
     put(key);
-    take(ada->get(key));
+    // A read of this thread would be protected from the watcher's.
+    take(std::async(std::launch::async, [&] { return ada->get(key); }).get());
     put(key, "newer");
     BOOST_TEST(take(unchecked(ada->commit(WriteGroup().put(key, "mine").if_unchanged(), kPatience)))
                    .ok() == (key == "a/1"));

@@ -247,7 +247,7 @@ BOOST_AUTO_TEST_CASE(a_store_of_format_1_is_read_and_raised) {
     BOOST_TEST(state->outcomes[1].seq.value() == 4U);
     BOOST_TEST(state->outcomes[1].outcomes.size() == 1U);
   }
-  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "8");
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "9");
 }
 
 BOOST_AUTO_TEST_CASE(a_store_of_format_3_keeps_its_log_and_receipts_when_it_is_raised) {
@@ -267,7 +267,7 @@ BOOST_AUTO_TEST_CASE(a_store_of_format_3_keeps_its_log_and_receipts_when_it_is_r
     BOOST_REQUIRE_EQUAL(kept.size(), 1U);
     BOOST_TEST((kept[0].receipt == receipt.receipt));
   }
-  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "8");
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "9");
 }
 
 BOOST_AUTO_TEST_CASE(an_older_coordinator_store_gains_detached_values_only_when_it_is_written) {

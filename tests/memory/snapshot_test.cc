@@ -178,10 +178,10 @@ BOOST_FIXTURE_TEST_CASE(a_newer_format_is_refused_by_its_number, Small) {
 
 BOOST_AUTO_TEST_CASE(a_store_of_a_newer_format_is_refused_by_its_number) {
   SnapshotHead head;
-  head.store_format = 9;
-  const Error error = refusal(snapshot_of(head, {{"meta", "format", "9"}}));
+  head.store_format = 99;
+  const Error error = refusal(snapshot_of(head, {{"meta", "format", "99"}}));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "store format 9"));
+  BOOST_TEST(mentions(error, "store format 99"));
 }
 
 BOOST_AUTO_TEST_CASE(rows_that_cannot_be_a_store_are_refused_though_their_digests_are_right) {

@@ -39,7 +39,8 @@ BOOST_AUTO_TEST_CASE(what_claims_to_be_text_or_json_and_is_not_comes_as_base64) 
 }
 
 BOOST_AUTO_TEST_CASE(absent_and_deleted_are_told_apart_from_values) {
-  BOOST_TEST(record_json({Key("k"), nullptr}).dump() == R"({"key":"k","exists":false})");
+  BOOST_TEST(record_json({Key("k"), nullptr}).dump() ==
+             R"({"key":"k","exists":false,"version":0})");
   auto gone = std::make_shared<Record>();
   gone->version = Revision(4);
   BOOST_TEST(change_json({Key("k"), gone}).dump() == R"({"key":"k","version":4,"deleted":true})");

@@ -1,6 +1,5 @@
 """The remedies for a cluster that the tests of tests/cluster do not apply."""
 
-import signal
 import subprocess
 
 import program
@@ -67,21 +66,19 @@ class Cluster(DatabaseCase, RemedyCase):
         for name in ("broadcast_ports", "joins"):
             self.await_check(name, "ok")
 
-    def test_copying_the_access_rules_makes_every_owner_accept_a_write(self):
+    def test_copying_the_access_rules_lets_a_node_start(self):
         rule = '[[rule]]\nagents = ["*"]\nallow = [{}]\n'
         current, outdated = self.directory / "a.toml", self.directory / "b.toml"
         current.write_text(rule.format('"read", "write"'))
         outdated.write_text(rule.format('"read"'))
         self.node("a", "--access-rules", current)
         self.put("key", "by a")
-        second = self.node("b", "--access-rules", outdated)
+        self.assertIn("access_rules differ from those in force",
+                      self.refusal(*self.join, "--access-rules", outdated))
+        outdated.write_text(current.read_text())
+        self.node("b", "--access-rules", outdated)
         self.await_shards("standbys", [1])
         self.admin("drain", "a")
-        self.expect(7, "state", "put", "key", "by b")
-        self.assertIn("nodes have different access", self.out("cluster", "status", *self.cluster))
-        outdated.write_text(current.read_text())
-        second.signal(signal.SIGHUP)
-        wait_until(lambda: not self.admin("status")["differences"], "equal settings")
         self.put("key", "by b")
 
     def test_recovering_the_database_brings_lost_writes_back(self):

@@ -296,6 +296,8 @@ void History::take_parked(Deed& deed, const Outcome& outcome) {
       Author author;
       author.agent = later->agent;
       author.own_through = later->mutation->context.own_through;
+      author.own_through.push_back(
+          {side.incarnation, later->mutation->entries.front().base.own_put()});
       if (author.own({deed.agent, deed.mutation->incarnation, deed.mutation->seq})) return true;
     }
     // One that succeeds changes the side's value, and gives it its own timestamp.

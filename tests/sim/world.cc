@@ -477,6 +477,17 @@ RequestId World::command(std::size_t n, Command command) {
   if (update != nullptr && !update->patch.empty()) {
     std::vector<Entry> patch{{update->key, {}, PatchOp{update->patch}, {}}};
     truth_.ledger.write(node.id, node.machine->life(), request, patch);
+    const Metadata& id = patch.front().metadata;
+    if (update->as_patch) {
+      Entry entry = *update->as_patch;
+      entry.metadata.insert_range(id);
+      update->as_patch = std::make_shared<const Entry>(std::move(entry));
+    }
+    update->make = [id, make = std::move(update->make)](const Record* standing) {
+      Result<std::vector<Entry>> entries = make(standing);
+      if (entries) entries->front().metadata[kIdName] = id.at(kIdName);
+      return entries;
+    };
   } else if (update != nullptr) {
     update->make = [this, &node, request, life = node.machine->life(),
                     make = std::move(update->make),

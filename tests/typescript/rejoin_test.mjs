@@ -232,7 +232,8 @@ await scenario("a write that waits for the rejoin keeps the version of its call"
   await ada.subscribe({ pattern: "plan" });
   const [changes, offline] = [ada.events("change"), ada.events("offline")];
   await other.put("plan", "north");
-  await take(changes, 1);
+  // A function without a read of its own refers to what the agent has received.
+  await Promise.resolve().then(() => take(changes, 1));
   await other.put("plan", "south");
   await ada.delta();
   let refused;

@@ -126,7 +126,7 @@ class Types(program.Case):
     def test_a_patch_that_does_not_fit_is_an_error(self):
         self.bee.send({"op": "patch", "key": "plan", "id": 1,
                        "patch": [{"op": "remove", "path": "/a"}]})
-        self.assertIn("operation 1", self.bee.wait_for("error", id=1)["text"])
+        self.assertIn("operation 1", self.bee.wait_for("settled", id=1, code="rejected")["text"])
         self.bee.send({"op": "patch", "key": "plan", "id": 2, "patch": "done"})
         self.assertIn("expected an object", self.bee.wait_for("error", id=2)["text"])
         self.bee.send({"op": "group", "id": 3,

@@ -44,12 +44,12 @@ class OwnWrites(program.Case):
 
     def test_a_put_is_the_next_ancestor_also_after_a_patch(self):
         self.write(self.bob, "put", "merge", value={"a": 0, "b": 0})
-        self.write(self.ada, "put", "merge", value={"a": 0, "b": 2})
+        self.write(self.ada, "put", "merge", value={"a": 0, "b": 0, "d": 2})
         self.write(self.bob, "patch", "merge", patch={"b": 3})
         self.write(self.bob, "put", "merge", value={"a": 1, "b": 3})
-        self.write(self.ada, "put", "merge", value={"a": 0, "b": 3, "c": 1})
+        self.write(self.ada, "put", "merge", value={"a": 0, "b": 0, "c": 1, "d": 2})
         self.write(self.bob, "put", "merge", value={"a": 2, "b": 3})
-        self.assertEqual(self.value("merge"), {"a": 2, "b": 3, "c": 1})
+        self.assertEqual(self.value("merge"), {"a": 2, "b": 3, "c": 1, "d": 2})
 
     def test_a_removal_after_the_agents_own_deletion_applies_to_the_view(self):
         self.write(self.ada, "setfield", "map", field="c", value=1)

@@ -420,7 +420,7 @@ class Doctor(Snapshots):
         found = self.json("doctor", "--store", self.store)
         self.assertTrue(found["healthy"])
         self.assertEqual((found["kind"], found["format"], found["epoch"]),
-                         ("coordinator", 8, coordinator.ready["epoch"]))
+                         ("coordinator", 9, coordinator.ready["epoch"]))
         self.serve()
         self.assertEqual(self.out("state", "get", "k"), "v")
 

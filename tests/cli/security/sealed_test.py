@@ -148,7 +148,7 @@ class Sealed(program.Case):
         first = self.out("state", "put", "secret/plan", '{"a":1}', "--type", "json", *key).strip()
         self.out("state", "patch", "secret/plan", '{"b":2}', *key)
         self.assertEqual(self.out("state", "get", "secret/plan", *key), '{"a":1,"b":2}')
-        self.assertIn("sealed", self.expect(1, "state", "patch", "secret/plan", '{"b":3}').stderr)
+        self.assertIn("sealed", self.expect(7, "state", "patch", "secret/plan", '{"b":3}').stderr)
         lost = self.json("state", "put", "secret/plan", "x", "--if-version", first, *key, code=4)
         self.assertEqual(lost["committed"]["value"], {"a": 1, "b": 2})
         # Equal values are equal bytes, so an agent's change that comes to what stands is none.
