@@ -37,6 +37,11 @@ bool is_condition(const Entry& entry) {
   return std::holds_alternative<ExpectUnchanged>(entry.expect);
 }
 
+bool sets_part_of(const Entry& entry, const Record* held) {
+  return std::holds_alternative<std::monostate>(entry.expect) && replaces_part(entry.op) &&
+         register_in(held) != nullptr;
+}
+
 bool depends_on_version(const Entry& entry) {
   const Op& op = op_at_path(entry.op);
   return is_condition(entry) ||
@@ -168,9 +173,8 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
       {current.seen.epoch, received->seen.revision}, received->absent, true, received->undone};
   if (follower_.covers(entry.key)) {
     basis.seen.revision = std::min(basis.seen.revision, current.seen.revision);
-    // Whoever has created the document since has not removed the members that it lacks.
-    const bool adds_part = unconditional && register_in(held.get()) && replaces_part(entry.op);
-    basis.absent = held ? received->absent && adds_part : received->absent || unconditional;
+    basis.absent = held ? received->absent && sets_part_of(entry, held.get())
+                        : received->absent || unconditional;
   } else if (unconditional && received->reads == 0) {
     basis.absent = true;
   }

@@ -65,6 +65,9 @@ enum class Reception : std::uint8_t {
 
 // True for a write with `if_unchanged`.
 [[nodiscard]] bool is_condition(const Entry& entry);
+// Such a write says if its writer knew no document, because whoever has created one since has not
+// removed the members that it lacks.
+[[nodiscard]] bool sets_part_of(const Entry& entry, const Record* held);
 // False for operations that mean the same whatever the writer has seen, such as increments.
 [[nodiscard]] bool depends_on_version(const Entry& entry);
 

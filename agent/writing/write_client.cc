@@ -541,8 +541,9 @@ void WriteClient::set_first_context(Mutation& mutation,
   for (Entry& entry : mutation.entries) {
     entry.seen = first_.base_of(entry, mutation.kind);
     context.seen = std::min(context.seen, entry.seen);
-    entry.saw_absent =
-        (follower_.check_held(entry.key) && !replica.find(entry.key)) || creates_blindly(entry);
+    const RecordPtr held = replica.find(entry.key);
+    entry.saw_absent = (follower_.check_held(entry.key) && !held) || creates_blindly(entry) ||
+                       sets_part_of(entry, held.get());
   }
   if (context.seen < cursor.revision) context.heard = cursor.revision;
   for (Entry& entry : mutation.entries)
