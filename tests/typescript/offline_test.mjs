@@ -75,6 +75,26 @@ await scenario("an agent opens, reads and writes without a server", async (swarm
   assert.equal((await ada.taskList()).tasks.length, 1);
 });
 
+await scenario("an edit does not count on one that was refused", async (swarm) => {
+  const [ada, bob] = [await open(swarm), direct(swarm)];
+  await bob.append("note", { text: "abcd" });
+  await ada.get("note");
+  await bob.append("note", { text: "e" });
+  await assert.rejects(ada.insert("note", 1, { text: "X", if_unchanged: true }), waggle.Conflict);
+  await assert.rejects(ada.erase("note", 1), /an earlier edit/);
+  await ada.get("note");
+  await ada.erase("note", 1);
+  assert.equal(await bob.get("note"), "acde");
+});
+
+await scenario("a put follows the own deletion of its prefix", async (swarm) => {
+  const ada = await open(swarm);
+  await direct(swarm).put("card/1", "old");
+  await ada.get("card/1");
+  await Promise.all([ada.deletePrefix("card/"), ada.put("card/1", "new")]);
+  assert.equal(await direct(swarm).get("card/1"), "new");
+});
+
 await scenario("a storage that has never had a server queues writes", async (swarm) => {
   swarm.disconnect();
   const ada = await swarm.agent(undefined, { storage: storageOf(swarm) });

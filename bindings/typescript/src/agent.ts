@@ -468,7 +468,7 @@ export class Agent extends Client {
         this.calls.received.note(op, args, reply, seen); // for offers
       },
       isOnline: () => this.online,
-      isReplacing: (key) => this.calls.isReplacing(key),
+      isReplacing: (key, wasRead) => this.calls.isReplacing(key, wasRead),
       emit: (event) => this.emit(event),
       withToken: (op, args) => this.withToken(op, args),
       afterWrites: (key) => this.currentCursor(key),

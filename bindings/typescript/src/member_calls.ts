@@ -66,6 +66,8 @@ interface Pending {
   readonly allowed: number;
   /** The keys that it may change. Undefined if its arguments do not list them. */
   readonly changes: string[] | undefined;
+  /** Of a deletion of all keys that start with it. */
+  readonly prefix: string | undefined;
   /** For a claim, task or message. */
   readonly waits: boolean;
   timer?: ReturnType<typeof setTimeout>;
@@ -116,7 +118,9 @@ export class MemberCalls implements Calls {
     const limit = new Scope(this.connection.closed, options.signal, options.until);
     const waits = WAITING.has(name) && allowed > 0;
     const changes = OPERATIONS[name].reads || name === "sync" ? [] : keysOf(args);
-    const pending: Pending = { name, number: ++this.lastNumber, limit, allowed, changes, waits };
+    const prefix = name === "delete_prefix" ? String(args.prefix) : undefined;
+    const number = ++this.lastNumber;
+    const pending: Pending = { name, number, limit, allowed, changes, prefix, waits };
     if (OPERATIONS[name].queued && !args.ephemeral) this.openNumbers.add(pending.number);
     const result = waits ? this.wait(pending, args) : this.retry(pending, args, options);
     if (!waits) this.blocking.set(pending, result);
@@ -138,10 +142,11 @@ export class MemberCalls implements Calls {
     }
   }
 
-  isReplacing(key: string): boolean {
-    return this.blocking
-      .keys()
-      .some(({ name, changes }) => OPERATIONS[name].receives && changes?.includes(key));
+  isReplacing(key: string, wasRead: boolean): boolean {
+    // A call that may change any key must not make a write forget what was read.
+    const covers = ({ changes, prefix }: Pending) =>
+      prefix === undefined ? (changes?.includes(key) ?? !wasRead) : key.startsWith(prefix);
+    return this.blocking.keys().some((one) => OPERATIONS[one.name].receives && covers(one));
   }
 
   settled(): Promise<unknown> {

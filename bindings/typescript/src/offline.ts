@@ -47,7 +47,7 @@ export interface OfflineOwner {
   onCommit(write: QueuedWrite, reply: JsonObject, seen?: JsonObject[]): void;
   isOnline(): boolean;
   /** Whether an unanswered call that is not queued, such as a restore, replaces the key's value. */
-  isReplacing(key: string): boolean;
+  isReplacing(key: string, wasRead: boolean): boolean;
   emit(event: AgentEvent): void;
 }
 
@@ -249,6 +249,7 @@ export class Offline {
   /** Keeps a refusal, unless the caller awaits it and the agent has stayed online. */
   private onRefusal(write: QueuedWrite, error: WaggleError): RowChange | undefined {
     const { moments } = write;
+    this.bases.noteRefusal(write);
     if (!write.isStored) {
       if (!moments || moments.stored.isAwaited || moments.settled.isAwaited) return undefined;
       if (!this.unstored) this.owner.connection.reportLoss(error);

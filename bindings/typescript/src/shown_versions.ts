@@ -20,6 +20,9 @@ export class ShownVersions {
   /** By pattern: the application has seen all of its keys. */
   private readonly listings = new RecentMap<Position>(PATTERNS_MAX);
 
+  /** By key: where an own edit began that was refused since the key was last shown. */
+  readonly doubts = new Map<string, number>();
+
   constructor(private readonly lagging?: LaggingReads) {}
 
   get isEmpty(): boolean {
@@ -29,6 +32,7 @@ export class ShownVersions {
   /** A copy that lags behind another takes nothing back. */
   add(key: string, record: JsonObject | undefined, at: Position): void {
     this.lagging?.noteShown(key, !record, at);
+    this.doubts.delete(key);
     const known = this.keys.get(key)?.at;
     if (known === at || isBefore(at, known)) return;
     this.keys.set(key, { at, record });
@@ -37,6 +41,7 @@ export class ShownVersions {
   /** Follow it with add() for each key that exists. */
   addListing(pattern: string, at: Position): void {
     this.lagging?.noteListing(pattern, at);
+    for (const key of this.doubts.keys()) if (matchesKey(pattern, key)) this.doubts.delete(key);
     if (!isBefore(at, this.listings.get(pattern))) this.listings.set(pattern, at);
   }
 

@@ -2,7 +2,7 @@
 // the table in docs/internals/writes.md, as a replica does.
 
 import { isBefore, parseCursor, type Position } from "./cursors.js";
-import { Rejected } from "./errors.js";
+import { Conflict, Rejected } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
@@ -113,8 +113,17 @@ export class WriteBases {
     if (at.epoch === state.latest?.epoch && at.revision > state.latest.revision) state.latest = at;
   }
 
+  /** The application's next positions may or may not count on this write. */
+  noteRefusal({ op, args, keys, outbox }: QueuedWrite): void {
+    const [key, { doubts }] = [keys[0]!, this.seen];
+    if (outbox !== this.outboxes.own || !/^(insert|erase|append)$/.test(op)) return;
+    const isAlone = !doubts.has(key) && outbox.writesOf(key).every(({ result }) => result);
+    doubts.set(key, isAlone ? Number(args.at ?? 0) : 0);
+  }
+
   /** The base of a queued write; see docs/clients/http-members.md. */
   of(entry: JsonObject): JsonObject {
+    this.checkDoubt(entry);
     const seen = this.lastSeen(entry);
     const at = seen?.at ?? this.outboxes.own.state.latest;
     const base: JsonObject = at?.revision ? { cursor: `${at.epoch}@${at.revision}` } : {};
@@ -150,11 +159,21 @@ export class WriteBases {
     return units === undefined ? undefined : { version: Number(version), length: Number(units) };
   }
 
+  /** It refuses only once, because not every read of a local copy is known. */
+  private checkDoubt(entry: JsonObject): void {
+    const [key, { doubts }] = [entry.key as string, this.seen];
+    if (entry.op === "put" || entry.op === "delete") doubts.delete(key);
+    if (!hasPosition(entry) || (entry.base ?? entry.as_of) !== undefined) return;
+    const end = Number(entry.at) + (entry.op === "erase" ? Number(entry.count ?? 1) : 0);
+    if (end > (doubts.get(key) ?? Infinity) && doubts.delete(key))
+      throw new Conflict(`an earlier edit of '${key}' has failed; read it and write again`);
+  }
+
   private lastSeen(entry: JsonObject): Shown | undefined {
     const key = entry.key as string;
-    // It follows that call, whose version is not known yet.
-    if (!entry.if_unchanged && this.owner.isReplacing(key)) return undefined;
     const [read, view] = [this.seen.lookUp(key), this.copyOf(key)?.confirmed(key)];
+    // It follows that call, whose version is not known yet.
+    if (!entry.if_unchanged && this.owner.isReplacing(key, !!read)) return undefined;
     const own = this.ownOverwrite(key, read, read ?? view);
     const whole = own?.base ?? read ?? view;
     if (view && !entry.if_unchanged && isBefore(whole!.at, view.at)) {

@@ -185,10 +185,10 @@ def settle(swarm, member, write):
         attempt(Swarm.check_gate, key, write.claim)
     for key, version in write.call.get("depends_on", {}).items():
         attempt(check_dependency, key, version)
+    alone = len(write.entries) == 1 and "depends_on" not in write.call
     if not refusals:
-        alone = len(write.entries) == 1 and "depends_on" not in write.call
         values = [attempt(judge, entry, alone) for entry in write.entries]
-    if len(write.entries) > 1 and any(entry.lost_part for entry in write.entries):
+    if not alone and any(entry.lost_part for entry in write.entries):
         refusals.append({"code": "conflict"})
     if refusals and write.entries and write.call["op"] in EDITS:
         attempt(check_edit, write.entries[0], swarm.current(write.call["key"]))
@@ -322,7 +322,9 @@ def judge(swarm, member, entry, alone):
     if "lww" in kind.strategies[:1] or (current.value is None and "fww" not in kind.strategies):
         current = replace(current, stamp=max(current.stamp, repeated))
         concurrent |= op in OVERWRITES and current.value is not None and repeated > entry.stamp
-    invalid = op == "put" and not kind.allows(call["value"])
+    invalid = (op == "put" and not kind.allows(call["value"])) or (
+        op == "patch" and not kind.allows(
+            {name: one for name, one in call["patch"].items() if one is not None}))
     try:
         if "if_version" in call:
             if swarm.at(key, call["if_version"].step).live_version != current.live_version:
