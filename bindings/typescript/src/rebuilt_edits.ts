@@ -1,11 +1,10 @@
 // Gives queued edits the positions that their characters or elements have without a refused write.
 
-import { type JsonObject, sameJson } from "./json.js";
+import type { JsonObject } from "./json.js";
 import type { QueuedWrite, StoredWrite } from "./queued_write.js";
 import { fieldOf } from "./replay.js";
 
-type Base = Pick<StoredWrite, "bases" | "counted">;
-export type Rebuilt = Base & Pick<StoredWrite, "args">;
+export type Rebuilt = Pick<StoredWrite, "args" | "bases">;
 
 /** Whether a unit exists as its writer believed, really, or both. */
 type Side = "believed" | "actual" | "both";
@@ -81,19 +80,6 @@ class EditedSequence {
 }
 
 /**
- * The edits behind a deletion count only their writer's own units. If it is refused, those lie at
- * the start of any version, or at the end of the one that was appended to.
- */
-function baseAfterDeletion(later: readonly QueuedWrite[]): (edit: QueuedWrite) => Base {
-  const appends = later.filter(({ op, result }) => op === "append" && result?.revision !== 0);
-  return (edit) =>
-    appends.find(({ args }) => sameJson(fieldOf(args), fieldOf(edit.args))) ?? {
-      bases: edit.bases,
-      counted: { version: 0, length: 0 },
-    };
-}
-
-/**
  * The `edits` as they would have been made without the `refused` writes. Those that it leaves out
  * must be refused too. `writes` are all of their key, in order.
  */
@@ -103,14 +89,10 @@ export function rebuildEdits(
   refused: ReadonlySet<QueuedWrite>,
   edits: ReadonlySet<QueuedWrite>,
 ): Map<QueuedWrite, Rebuilt> {
-  const [first] = refused;
-  const baseOf = first!.overwrites(key)
-    ? baseAfterDeletion(writes.slice(writes.indexOf(first!)))
-    : (edit: Base) => edit;
   const sequences = new Map<string, EditedSequence>();
   const sequenceOf = new Map<QueuedWrite, EditedSequence>();
   for (const edit of edits) {
-    const [{ counted }, field] = [baseOf(edit), fieldOf(edit.args)];
+    const [counted, field] = [edit.counted, fieldOf(edit.args)];
     if (!counted) continue;
     const name = JSON.stringify([counted.version, field]);
     if (!sequences.has(name)) sequences.set(name, new EditedSequence(counted, field));
@@ -126,9 +108,9 @@ export function rebuildEdits(
         other.apply(entry, isRefused);
     if (!moved) continue;
     const { op: _, ...args } = moved;
-    const { counted, bases } = baseOf(write);
-    const countsUnits: JsonObject = Number(args.at) > Number(entry.at) ? { counted: true } : {};
-    rebuilt.set(write, { args, counted, bases: [{ ...bases[0], ...countsUnits }] });
+    const passesUnits = write.counted!.length > 0 && Number(args.at) > Number(entry.at);
+    const countsUnits: JsonObject = passesUnits ? { counted: true } : {};
+    rebuilt.set(write, { args, bases: [{ ...write.bases[0], ...countsUnits }] });
   }
   return rebuilt;
 }

@@ -22,12 +22,14 @@ function fieldKey(key: string, args: JsonObject): string {
   return `${key}\0${JSON.stringify(fieldOf(args))}`;
 }
 
-/** Whether the write removes a part that this version lacks, or sets a flag as it is there. */
+/** Whether the write removes a part of a set, map or flag that this version lacks. */
 function removesNothing(entry: JsonObject, record: JsonObject | undefined): boolean {
   const op = String(entry.op);
   if (!/^(remove|rmfield|on|off)$/.test(op) && !(op === "delete" && entry.field !== undefined))
     return false;
   if (!record) return true;
+  // The state that wins is an addition.
+  if (record.type === (op === "on" ? "enable-flag" : "disable-flag")) return false;
   if (record.type === "json" || (record.value ?? record.fields) === undefined) return false;
   const held = { type: String(record.type), value: valueOf(record)! };
   return sameJson(replay(held, op, entry)?.value, held.value);
@@ -145,15 +147,14 @@ export class WriteBases {
 
   /** The version whose length rebuilt_edits.ts may need for this write, if that is known. */
   countedIn(entry: JsonObject): StoredWrite["counted"] {
-    const overwrite = this.outboxes.own.lastOverwriteOf(entry.key as string);
-    const counts = hasPosition(entry) || (entry.op === "append" && overwrite && !overwrite.result);
+    const counts = hasPosition(entry) || (entry.op === "delete" && entry.field === undefined);
     if (!counts || (entry.base ?? entry.as_of) !== undefined) return undefined;
     const seen = this.lastSeen(entry);
     if (!seen?.record) return seen && { version: seen.at.revision, length: 0 };
-    const { version, length } = seen.record;
+    const { version, length, value: kept, fields } = seen.record;
     const value = fieldOf(entry).reduce(
       (outer, name) => Object(outer)[name],
-      length === undefined ? valueOf(seen.record) : undefined,
+      (kept ?? fields) === undefined ? undefined : valueOf(seen.record),
     );
     const units = typeof value === "string" || Array.isArray(value) ? [...value].length : length;
     return units === undefined ? undefined : { version: Number(version), length: Number(units) };
@@ -178,7 +179,10 @@ export class WriteBases {
     const whole = own?.base ?? read ?? view;
     if (view && !entry.if_unchanged && isBefore(whole!.at, view.at)) {
       const knowsOnlyOwn = !!own && (own.committed ? view.at.revision >= own.committed : !read);
-      if (actsOnView(entry, whole!, view, knowsOnlyOwn)) return view;
+      // The write builds on the agent's own queued value, which hides the newer one.
+      const isHidden =
+        own && !own.committed && (entry.op === "append" || (own.op === "put" && !read));
+      if (!(isHidden && view.record) && actsOnView(entry, whole!, view, knowsOnlyOwn)) return view;
     }
     const field =
       entry.field === undefined ? undefined : this.seen.lookUp(fieldKey(key, entry), false);
@@ -197,9 +201,10 @@ export class WriteBases {
     const absent = named === undefined ? sawAbsent : named === 0;
     const at = { ...parseCursor(String(cursor)), ...(named ? { revision: named } : {}) };
     // The write replaces the value, so any will do.
-    const unknown = absent ? undefined : { version: at.revision, type: "json", value: null };
+    const any = { version: at.revision, type: "json", value: null };
+    const unknown = absent ? undefined : { ...any, ...write.counted };
     const record = Number(known?.record?.version) <= at.revision ? known!.record : unknown;
-    return { committed, base: { at, record } };
+    return { op: write.entries[index]!.op, committed, base: { at, record } };
   }
 
   /** Whether the positions count units of the version that was seen, and not only own ones. */

@@ -255,7 +255,8 @@ def find_rivals(swarm, entry, current, value):
     own = {one.record.version for one in seen.own if one.record}
     for name in entry.call["patch"]:
         # Whoever created the document has not removed the fields that it lacks.
-        date = current.dates.get(name, current.dates[None] if seen.record.value is not None else None)
+        created = current.dates[None] if seen.record.value is not None else None
+        date = current.dates.get(name, created)
         missed = date and date.version > seen.record.version and date.version not in own
         stamps = [date.stamp] if missed else []
         stamps += [one for one in [swarm.named.get((entry.call["key"], name), ())]
