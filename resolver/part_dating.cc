@@ -12,7 +12,7 @@
 namespace waggle {
 namespace {
 
-// A document keeps this many dates, and one more for each so many bytes of its text.
+// The limit on the number of dates grows with the size of the document.
 constexpr std::size_t kPartDatesMin = 32;
 constexpr std::size_t kTextBytesPerDate = 8;
 

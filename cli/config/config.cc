@@ -333,8 +333,8 @@ const Setting kServerSettings[] = {
        return store_switch(raw, config.cluster.single_database);
      }},
     {"cluster", "lower_security", "WAGGLE_CLUSTER_LOWER_SECURITY", "false",
-     "Replace the cluster's policies, schemas, access rules and keys by those of this node, even "
-     "if\n"
+     "Replace the cluster's policies, schemas, access rules and keys by those of this node, "
+     "even if\n"
      "it has none. Set it for one start only.",
      [](Config& config, const RawValue& raw) {
        return store_switch(raw, config.cluster.lower_security);

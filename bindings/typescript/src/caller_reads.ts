@@ -202,7 +202,6 @@ export class CallerReads {
       reads: new Set(),
       loading: 0,
       overlap: false,
-
       count: 0,
     };
     unused.overlap ||= unused.loading++ > 0;
